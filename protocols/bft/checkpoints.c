@@ -297,6 +297,15 @@ checkpoints_recovered(struct checkpoints *c, uint64_t seq)
 
 /* ---- fetching the state ------------------------------------------------------------ */
 
+bool
+checkpoints_need_state(struct checkpoints *c, bool stalled)
+{
+	struct reach reach = c->hooks.reach(c->self);
+	bool overdue = lag_is_overdue(&c->lag, c->me, min_u64(reach.executed, reach.committed),
+	    max_u64(c->stable_seen.seq, c->vouched_seen.seq));
+	return (stalled && checkpoints_behind(c)) || (overdue && !c->moving);
+}
+
 void
 checkpoints_amplify(struct checkpoints *c, struct outbox *out)
 {

@@ -28,7 +28,7 @@
 #ifndef OSKR_PROTOCOLS_BFT_CHECKPOINTS_H
 #define OSKR_PROTOCOLS_BFT_CHECKPOINTS_H
 
-#include "protocols/common/member.h"
+#include "protocols/bft/lag.h"
 
 enum { CHECKPOINTS_KEPT = 4 }; /* votes remembered of each replica */
 
@@ -71,6 +71,7 @@ struct checkpoints {
 	struct checkpoint own[CHECKPOINTS_KEPT]; /* reached, perhaps tentatively */
 	struct checkpoint votes[BFT_REPLICAS_MAX][CHECKPOINTS_KEPT];
 	uint8_t stable32[32]; /* the digest of the state at `stable` */
+	struct lag lag;
 	/* Figures. */
 	uint64_t conflicts; /* votes that contradict earlier ones: faults */
 	uint64_t transfers;
@@ -141,6 +142,12 @@ checkpoints_behind(const struct checkpoints *c)
 	uint64_t done = reach.executed < reach.committed ? reach.executed : reach.committed;
 	return c->stable_seen.seq > done || c->vouched_seen.seq > done;
 }
+
+/*
+ * Call at each tick. True: the replica is behind, and should call checkpoints_catch_up(), because
+ * its log is `stalled` or too slow (lag.h).
+ */
+bool checkpoints_need_state(struct checkpoints *c, bool stalled);
 
 /*
  * Fetches the state of the highest checkpoint that f + 1 vouch for: when the log

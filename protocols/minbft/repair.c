@@ -167,7 +167,7 @@ minbft_repair_tick(struct minbft *r, struct outbox *out)
 		minbft_remember_sync(r, out);
 		minbft_checkpoint_repeat(r, out);
 	}
-	if ((stalled || minbft_is_outrun(r)) && checkpoints_behind(&r->checkpoints))
+	if (checkpoints_need_state(&r->checkpoints, stalled || minbft_is_outrun(r)))
 		checkpoints_catch_up(&r->checkpoints, out);
 	minbft_checkpoint_expire(r, out);
 	bodies_fetch(r, true, out);

@@ -506,7 +506,7 @@ state_consider(struct mysticeti *r, struct outbox *out)
 	/* A liar may feed it old rounds just fast enough that it is never stuck. */
 	r->repair.behind = stuck || (gone && !c->moving) ? r->repair.behind + 1 : 0;
 	r->repair.executed = r->order.executed;
-	if (r->repair.behind >= (gone && stuck ? 1 : MYSTICETI_TICKS)) {
+	if (checkpoints_need_state(c, r->repair.behind >= (gone && stuck ? 1 : MYSTICETI_TICKS))) {
 		checkpoints_amplify(c, out);
 		checkpoints_catch_up(c, out);
 	}

@@ -197,6 +197,7 @@ on_tick(struct neobft *r, struct outbox *out)
 	if ((probes && (r->probe == 0 || r->probe_rank != r->start.rank)) ||
 	    neobft_view_is_doubted(r))
 		probe_send(r, out);
+	stuck |= lag_is_overdue(&r->log_lag, &r->me, r->executed, r->proven.seq);
 	/* Others may have dropped what is fetched, for a later one. */
 	if ((!r->moving && (r->stranded || stuck)) || r->fetching.seq != 0)
 		neobft_sync_catch_up(r, out);

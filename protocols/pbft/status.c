@@ -244,7 +244,7 @@ status_tick(struct pbft *r, struct outbox *out)
 	new_view_follow(r, out);
 	if (r->silent)
 		recover_check(r, out);
-	if (!moved && !patient && checkpoints_behind(&r->checkpoints))
+	if (checkpoints_need_state(&r->checkpoints, !moved && !patient))
 		checkpoints_catch_up(&r->checkpoints, out);
 	if (r->new_view_late)
 		r->new_view_due = true;

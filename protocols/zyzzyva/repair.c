@@ -137,6 +137,7 @@ repair_tick(struct zyzzyva *r, struct outbox *out)
 		rejoin_check(r, out);
 	/* The stable checkpoint is ahead, and the log does not lead there. */
 	bool behind = r->stable_seen.head.seq > r->executed && !moved;
+	behind |= lag_is_overdue(&r->lag, &r->me, r->executed, r->stable_seen.head.seq);
 	if (behind || r->stranded || r->moving)
 		stability_catch_up(r, out);
 	bool begun = r->pending.present && r->pending.certified;

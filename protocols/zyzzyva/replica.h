@@ -20,6 +20,7 @@
 #include "protocols/bft/changes.h"
 #include "protocols/bft/endorsements.h"
 #include "protocols/bft/heartbeat.h"
+#include "protocols/bft/lag.h"
 #include "protocols/bft/questions.h"
 #include "protocols/bft/signing.h"
 #include "protocols/common/replies.h"
@@ -193,6 +194,7 @@ struct zyzzyva {
 	bool stranded;	      /* the state is none of this history: it must be fetched */
 	uint64_t fetching;    /* the checkpoint that is fetched; 0: none */
 	uint64_t fetching_ns; /* since when that is not 0 */
+	struct lag lag;
 	uint64_t active_view; /* whose history this is */
 	uint64_t entry;	      /* STATEMENTs of this view are of this seq or later; ENTRY_NEVER */
 	uint64_t stable;      /* proven, and reached by this replica */

@@ -221,12 +221,30 @@ slow_disk_across_idle_time(void)
 	CU_ASSERT(heartbeat_disk_is_slow(&r->heartbeat));
 }
 
+/* Every tick finds that the log has moved, as if a liar sent one old block each time. */
+static void
+log_fed_slowly(void)
+{
+	rig_open(1, false);
+	struct chain *r = replica(BACKUP);
+	rig.cut_off = replica_bit(BACKUP);
+	checkpoints_vouch(&r->checkpoints, 100 * r->interval, (const uint8_t[32]){1});
+	for (uint32_t i = 0; i < (LAG_TIMEOUTS + 1) * TIMEOUT_TICKS; i++) {
+		CU_ASSERT(i > LAG_TIMEOUTS * TIMEOUT_TICKS || r->checkpoints.transfers == 0);
+		r->tick_executed = r->executed - 1;
+		rig_wait(1);
+	}
+	bool fetched = r->checkpoints.transfers > 0;
+	CU_ASSERT(fetched);
+}
+
 static const struct unit_story stories[] = {
     {"hotstuff_liar_after_outage", liar_after_outage},
     {"hotstuff_own_proposal_lost", own_proposal_lost},
     {"chain_disk_remeasured", disk_remeasured},
     {"chain_disk_recovers_late", disk_recovers_late},
     {"hang_is_not_advertised", hang_is_not_advertised},
+    {"log_fed_slowly", log_fed_slowly},
     {"hotstuff_tight_timeout", tight_timeout},
     {"hotstuff_proposal_refused", proposal_refused},
     {"hotstuff_own_vote_lost", own_vote_lost},

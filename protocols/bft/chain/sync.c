@@ -536,7 +536,7 @@ sync_on_block(struct chain *r, const struct message *m, struct outbox *out)
 static void
 catch_up(struct chain *r, struct outbox *out)
 {
-	if (!has_lanes(r) && r->still_ticks >= STUCK_TICKS && checkpoints_behind(&r->checkpoints))
+	if (!has_lanes(r) && checkpoints_need_state(&r->checkpoints, r->still_ticks >= STUCK_TICKS))
 		checkpoints_catch_up(&r->checkpoints, out);
 }
 

@@ -69,7 +69,8 @@ state_fetch(struct lanes *l, struct outbox *out)
 {
 	if (!checkpoints_behind(l->checkpoints))
 		l->executed_ns = l->me->now_ns;
-	if (l->me->now_ns - l->executed_ns < STATE_WAITS * fetch_wait_ns(l->me, 2))
+	bool stalled = l->me->now_ns - l->executed_ns >= STATE_WAITS * fetch_wait_ns(l->me, 2);
+	if (!checkpoints_need_state(l->checkpoints, stalled))
 		return;
 	checkpoints_amplify(l->checkpoints, out);
 	if (!l->checkpoints->fetches_stable || l->checkpoints->stable_seen.seq > l->executed.seq)

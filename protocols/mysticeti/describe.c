@@ -22,6 +22,7 @@ static const struct protocol_rule rules[] = {
     MUTANT(MYSTICETI_CLAIMS_EARLY, "--search"),
     MUTANT(MYSTICETI_FETCHES_UNSTABLE, "--search"),
     MUTANT(MYSTICETI_REPLAY_CLAIMS, "--search"),
+    MUTANT(MYSTICETI_OVERTAKEN_HURRIES, "--search"),
     {0},
 };
 

@@ -32,6 +32,21 @@ has_work(const struct mysticeti *r)
 	return r->order.cursor.slot < r->own.goal;
 }
 
+/*
+ * A replica that was overtaken holds all that a correct peer has waited for. But of twins it may
+ * cite another one, which is no vote.
+ */
+static bool
+has_what_peers_cite(const struct dag *d, uint64_t round)
+{
+	for (uint16_t i = 0; d->top > round && i < d->n && RULE(MYSTICETI_OVERTAKEN_HURRIES); i++) {
+		const struct dag_block *b = dag_first(d, round, i);
+		if (b != NULL && dag_twin(b) != NULL)
+			return false;
+	}
+	return d->top > round;
+}
+
 /* The wait doubles up to a view timeout while nothing commits. dag.h has the stages. */
 static uint64_t
 wait_ns(const struct mysticeti *r, uint64_t round)
@@ -41,7 +56,7 @@ wait_ns(const struct mysticeti *r, uint64_t round)
 	bool expected[BFT_REPLICAS_MAX];
 	uint64_t late = round - min_u64(round, committed_round(r) + USUAL_ROUNDS);
 	uint64_t doublings = min_u64(late, WAIT_DOUBLINGS);
-	if (d->top > round)
+	if (has_what_peers_cite(d, round))
 		return 0;
 	bool hasty = late <= dag_rounds_hasty(config);
 	doublings += (late - min_u64(late, dag_rounds_timed(config))) / 4;

@@ -304,6 +304,28 @@ only_stable_states_are_fetched(void)
 	CU_ASSERT_EQUAL(checkpoints_voted(&r->checkpoints), r->me.config.checkpoint_interval);
 }
 
+/* Peers have certified b1 with n2. This replica would cite g2, so it needs the vote of e. */
+static bool
+last_vote_is_awaited(void)
+{
+	start((struct rig){.way = EVENT_REMEMBERED});
+	round_give(1, "a b c d e f g");
+	round_give(2, "a:abcde b:abcde c:abcde d:abcde f:acdef g:acdef n:abcde");
+	round_give(3, "b:abcdn c:abcdn d:abcdn f:abcdn g:abcdn");
+	rig.way = EVENT_MESSAGE;
+	timers_run();
+	bool waited = r->dag.top == 3 && r->own.round == 2;
+	round_give(2, "e:abcde");
+	timers_run();
+	return waited && r->own.round > 2;
+}
+
+static void
+an_overtaken_replica_still_certifies(void)
+{
+	mutant_fails(last_vote_is_awaited, MYSTICETI_OVERTAKEN_HURRIES);
+}
+
 static const struct unit_story stories[] = {
     {"a twin takes reliable broadcast", a_twin_takes_reliable_broadcast},
     {"allowances are kept", allowances_are_kept},
@@ -316,6 +338,7 @@ static const struct unit_story stories[] = {
     {"only votes count, and replays cost nothing", only_votes_count_and_replays_cost_nothing},
     {"a flood evicts no correct history", a_flood_evicts_no_correct_history},
     {"a stall ends the suspicion", a_stall_ends_the_suspicion},
+    {"an overtaken replica still certifies", an_overtaken_replica_still_certifies},
     {"only stable states are fetched", only_stable_states_are_fetched},
 };
 

@@ -5,6 +5,7 @@
 #include "novelty.h"
 #include "promise.h"
 #include "protocols/autobahn/replica.h"
+#include "protocols/bft/lanes/inner.h"
 
 static uint64_t *
 view_of(struct oracle *o, uint32_t what, uint16_t node, uint64_t slot)
@@ -37,6 +38,108 @@ bound_autobahn(struct oracle *o, uint16_t node, const struct message *m)
 	*view = max_u64(*view, h->view);
 }
 
+/* A leader's own vote is in no message. */
+static uint32_t
+voters_count(struct sim *sim, const struct autobahn *r, const struct value *v, uint8_t type)
+{
+	struct message_header vote = {.type = type, .view = v->view, .seq = v->slot};
+	memcpy(vote.digest, v->digest32, DIGEST_SIZE);
+	replica_set set = promise_voters(&sim->oracle, &vote) | replica_bit(leader_of(r, v->view));
+	return set_count((set | sim->liars) & r->me.everybody);
+}
+
+/* The highest view from which on f + 1 TIMEOUTs report votes for this cut; 0: none. */
+static uint64_t
+support_view(const struct autobahn *r, const struct autobahn_timeout *tc, const uint8_t *digest32)
+{
+	uint64_t views[BFT_REPLICAS_MAX];
+	for (uint32_t i = 0; i < r->me.quorum; i++)
+		views[i] = digest_equal(tc[i].report.voted32, digest32) ? tc[i].report.voted : 0;
+	return column_reached_by(COLUMN(views, r->me.quorum), r->me.config.faults + 1U);
+}
+
+/* Judged for every run that the NEW-VIEW leaves possible, as in bound_pbft_views.c. */
+static void
+mandate_judge(struct sim_node *node, const struct autobahn *r, const struct instance *in)
+{
+	const struct qc_head *qc = (const void *)in->new_view.bytes;
+	const struct autobahn_timeout *tc = (const void *)(in->new_view.bytes + qc_size(qc));
+	const uint8_t *possible32 = qc->view != 0 ? qc->digest32 : NULL;
+	uint64_t view = qc->view;
+	for (uint32_t i = 0; i < r->me.quorum; i++) {
+		if (support_view(r, tc, tc[i].report.voted32) > view) {
+			possible32 = tc[i].report.voted32;
+			view = support_view(r, tc, possible32);
+		}
+	}
+	if (possible32 != NULL &&
+	    !(in->mandate.bound && digest_equal(in->mandate.digest32, possible32)))
+		sim_fail(node->sim,
+		    "new view: replica %u drops a cut that may have committed in slot %" PRIu64,
+		    node->index, in->slot);
+}
+
+static uint64_t
+head_raise(struct sim *sim, uint16_t holder, uint32_t lane, uint64_t position)
+{
+	return promise_raise(&sim->oracle, about(0, ABOUT_MARK, holder, lane), position);
+}
+
+/* A voter has had each tip, or f + 1 replicas have. */
+static void
+tips_judge(struct sim_node *node, const struct value *voted)
+{
+	struct sim *sim = node->sim;
+	const struct tips tips = tips_of_cut(cut_in(voted));
+	for (uint32_t k = 0; k < tips.count; k++) {
+		const struct lanes_tip *tip = &tips.list[k];
+		replica_set holders = sim->liars & set_below(sim->replicas_count);
+		for (uint16_t i = 0; i < sim->replicas_count; i++)
+			holders |=
+			    head_raise(sim, i, tip->lane, 0) >= tip->position ? replica_bit(i) : 0;
+		bool resets = tip->position == era_after(tip->position - 1);
+		if (!resets && !set_has(holders, node->index) &&
+		    set_count(holders) <= sim->options.faults)
+			sim_fail(sim,
+			    "availability: replica %u votes for a tip of lane %u that only liars "
+			    "may hold",
+			    node->index, tip->lane);
+	}
+}
+
+/* A vote for a lane's head stands for its ancestors, too. */
+static void
+lane_judge(struct sim_node *node, const struct lanes *l, const struct data_lane *lane)
+{
+	(void)head_raise(node->sim, node->index, lane->author, lane->head);
+	if (lane->head > lane->cursor + 1 &&
+	    !digest_equal(parent_of(place_at(l, lane, lane->head)->held),
+		place_at(l, lane, lane->head - 1)->held->digest))
+		sim_fail(node->sim,
+		    "availability: replica %u holds a tip of lane %u without its parent",
+		    node->index, lane->author);
+}
+
+static void
+lemmas_judge(struct sim_node *node, const struct autobahn *r)
+{
+	const struct value *v = decided_at(r, r->committed);
+	if (v != NULL && voters_count(node->sim, r, v, AUTOBAHN_VOTE) < r->lanes.n &&
+	    voters_count(node->sim, r, v, AUTOBAHN_ACK) < r->me.quorum)
+		sim_fail(node->sim, "quorums: replica %u decides slot %" PRIu64 " too early",
+		    node->index, v->slot);
+	for (uint32_t i = 0; i < r->lanes.n; i++)
+		lane_judge(node, &r->lanes, &r->lanes.of[i]);
+	for (const struct instance *in = r->instances; in < r->instances + AUTOBAHN_OPEN; in++) {
+		if (in->slot == 0 || in->view == 0)
+			continue;
+		if (in->new_view.view == in->view && in->mandate.view == in->view)
+			mandate_judge(node, r, in);
+		if (in->voted.view == in->view && views_failed(r, in) == 0)
+			tips_judge(node, &in->voted);
+	}
+}
+
 /* Two cuts may deliver the same batches, so execution would not show every disagreement. */
 void
 state_autobahn(struct sim_node *node, uint16_t instance, bool opened)
@@ -45,6 +148,8 @@ state_autobahn(struct sim_node *node, uint16_t instance, bool opened)
 	const struct instance *next = &r->instances[(r->committed + 1) % AUTOBAHN_OPEN];
 	const struct data_lane *lane = &r->lanes.of[random_mix(node->sim->now_ns) % r->lanes.n];
 	state_checkpoints(node, &r->checkpoints, opened);
+	if (node->sim->config->search && !opened)
+		lemmas_judge(node, r);
 	for (uint64_t i = 0; i < AUTOBAHN_OPEN; i++) {
 		const struct value *v = decided_at(r, r->committed + AUTOBAHN_PARALLEL - i);
 		if (v != NULL &&

@@ -7,7 +7,7 @@
 #include "protocols/bft/checkpoints.h"
 #include "protocols/common/numbers.h"
 
-enum { PROVEN, VOTED, VOTABLE };
+enum { PROVEN, VOTED, VOTABLE, WAITING };
 
 static uint64_t
 highest(struct sim *sim, uint32_t what, uint16_t replica, uint64_t seq)
@@ -43,6 +43,32 @@ state_named(struct sim_node *node, const struct checkpoints *c, uint64_t seq)
 		    node->index, seq);
 }
 
+/* Peers do not repeat old votes. So a waiting vote is cast once q are known to be far enough. */
+static void
+release_judge(struct sim_node *node, const struct checkpoints *c, bool opened)
+{
+	const struct protocol_config *config = &c->me->config;
+	uint64_t *waiting = votes_word(
+	    &node->sim->oracle.votes, about(config->instance, ABOUT_PROVEN, node->index, WAITING));
+	uint64_t before = opened ? 0 : *waiting;
+	replica_set voters = 0;
+	*waiting = 0;
+	if (checkpoints_own(c, c->votable + config->checkpoint_interval) == NULL ||
+	    checkpoints_voted(c) < c->votable)
+		return;
+	for (uint32_t i = 0; i < config->replicas_count; i++) {
+		for (uint32_t k = 0; k < CHECKPOINTS_KEPT; k++)
+			voters |= c->votes[i][k].seq >= c->votable ? replica_bit(i) : 0;
+	}
+	if (set_count(voters) < quorum_size(config->replicas_count, config->faults))
+		*waiting = c->votable;
+	else if (before == c->votable)
+		sim_fail(node->sim,
+		    "checkpoints: replica %u withholds its vote, though a quorum has passed "
+		    "%" PRIu64,
+		    node->index, c->votable);
+}
+
 void
 state_checkpoints(struct sim_node *node, const struct checkpoints *c, bool opened)
 {
@@ -51,6 +77,8 @@ state_checkpoints(struct sim_node *node, const struct checkpoints *c, bool opene
 	uint16_t instance = c->me->config.instance;
 	uint64_t voted = highest(sim, VOTED, node->index, checkpoints_voted(c));
 	state_named(node, c, max_u64(voted, max_u64(c->votable, c->fetching)));
+	if (sim->config->search)
+		release_judge(node, c, opened);
 	/* A single replica proves a checkpoint by itself, also during replay. */
 	uint64_t *proven = votes_word(votes, about(instance, ABOUT_PROVEN, node->index, PROVEN));
 	if (opened && c->stable > *proven && !node->damaged_ever && c->me->quorum > 1)

@@ -164,6 +164,11 @@ extension_judge(struct sim_node *node, const struct chain *r)
 		    "quorums: replica %u votes in view %" PRIu64
 		    " to pass over the final view %" PRIu64,
 		    node->index, b->view, final);
+	if (b != NULL && b->justify.view < b->tc_high)
+		sim_fail(node->sim,
+		    "quorums: replica %u votes in view %" PRIu64 " to pass over view %" PRIu64
+		    ", which may be final",
+		    node->index, b->view, b->tc_high);
 }
 
 static void

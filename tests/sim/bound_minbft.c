@@ -33,6 +33,9 @@ state_minbft(struct sim_node *node, uint16_t instance, bool opened)
 	const struct track *own = &r->streams[r->me.config.self].at;
 	if (node->sim->config->search && !opened)
 		tracks_judge(node, r);
+	if (node->amnesias > 0 && r->said.counter > 0)
+		sim_fail(node->sim, "two votes: replica %u uses its counter's values again",
+		    node->index);
 	/* Counter values are finite, so each further view waits as long as all before it. */
 	if (node->sim->config->search && r->views_failed > VIEWS_UNSLOWED &&
 	    node->sim->now_ns <= node->sim->around.horizon_ns)

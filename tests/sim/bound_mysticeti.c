@@ -190,6 +190,34 @@ progress_judge(struct sim_node *node, const struct mysticeti *r)
 		    node->index, r->checkpoints.fetching);
 }
 
+/* A leader with q votes needs a certificate by each correct replica, so none may forgo one. */
+static void
+wait_judge(struct sim_node *node, const struct mysticeti *r)
+{
+	const struct dag *d = &r->dag;
+	uint64_t round = r->own.next - 1;
+	uint16_t author =
+	    mysticeti_leader(&r->me.config, (round - 1) * mysticeti_leaders(&r->me.config));
+	const struct dag_block *leader = dag_first(d, round - 1, author);
+	replica_set held = 0;
+	replica_set cited = 0;
+	replica_set due = 0;
+	for (uint16_t i = 0; leader != NULL && i < d->n; i++) {
+		const struct dag_block *b = dag_first(d, round, i);
+		if (b == NULL && i != node->identity && d->authors[i].latest + 1 >= round &&
+		    r->peers[i].tardy_until <= round && !dag_suspects(d, i))
+			due |= replica_bit(i);
+		cited |= b != NULL && dag_parent(d, b, author) == leader ? replica_bit(i) : 0;
+		for (; b != NULL; b = dag_twin(b))
+			held |= dag_parent(d, b, author) == leader ? replica_bit(i) : 0;
+	}
+	if (set_count(held) >= r->me.quorum && set_count(cited) < r->me.quorum &&
+	    set_count(cited | due) >= r->me.quorum)
+		sim_fail(node->sim,
+		    "rounds: replica %u does not wait for a certificate in round %" PRIu64,
+		    node->index, r->own.next);
+}
+
 static void
 lemmas_judge(struct sim_node *node, const struct mysticeti *r)
 {
@@ -197,6 +225,9 @@ lemmas_judge(struct sim_node *node, const struct mysticeti *r)
 	uint64_t word = random_mix(node->sim->now_ns);
 	commits_judge(node, r);
 	progress_judge(node, r);
+	if (r->own.next >= WAVE && r->own.wait_ns == 0 && !r->own.outdated &&
+	    rule_first_needed(1) == WAVE)
+		wait_judge(node, r);
 	if (d->pending_count > 0)
 		contested_judge(node, d->pending[word % d->pending_count]);
 	for (uint32_t i = 0; i < min_u32(BLOCKS_PER_BURST, d->blocks_count); i++)

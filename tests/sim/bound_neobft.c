@@ -89,13 +89,53 @@ macs_judge(struct sim_node *node, const struct neobft *r)
 	}
 }
 
+/* A quorum is bound to the log up to a stable checkpoint. */
+static void
+stable_judge(struct sim_node *node, const struct neobft *r)
+{
+	struct sim *sim = node->sim;
+	struct oracle *o = &sim->oracle;
+	uint32_t count = 0;
+	(void)promise_raise(o, about(0, ABOUT_CHECKPOINT, node->index, r->start.rank), r->voted);
+	if (r->proven.seq <= r->start.seq || r->proven.rank != r->start.rank)
+		return;
+	for (uint16_t i = 0; i < sim->replicas_count; i++)
+		count += !sim->nodes[i].correct ||
+			 promise_raise(o, about(0, ABOUT_CHECKPOINT, i, r->start.rank), 0) >=
+			     r->proven.seq;
+	if (count < r->me.quorum)
+		sim_fail(sim, "checkpoints: replica %u has %" PRIu64 " stable with %u votes",
+		    node->index, r->proven.seq, count);
+}
+
+/* A VIEW-CHANGE that has not seen the last checkpoint may be from before a loss of memory. */
+static void
+stands_judge(struct sim_node *node, const struct neobft *r)
+{
+	uint32_t count = 0;
+	for (const struct peer *p = r->peers; p < r->peers + node->sim->replicas_count; p++)
+		count += p->stand.view > r->me.view || p->stand.leaving.rank > r->start.rank ||
+			 (p->stand.view == r->me.view && p->stand.leaving.seen >= r->voted);
+	if (count < r->me.quorum)
+		sim_fail(node->sim,
+		    "quorum: replica %u begins view %" PRIu64
+		    " on what may be a former life's word",
+		    node->index, r->me.view);
+}
+
 /* Adopting a beginning discards the log, so whoever does it first must have the state. */
 void
 state_neobft(struct sim_node *node, uint16_t instance, bool opened)
 {
 	const struct neobft *r = node_machine(node, instance);
-	if (node->sim->config->search && !opened && r->active && !node->sim->disturbed)
+	if (node->sim->config->search && !opened && r->active &&
+	    node->sim->report->faults[FAULT_CORRUPT] == 0)
 		macs_judge(node, r);
+	if (node->sim->config->search)
+		stable_judge(node, r);
+	if (node->sim->config->search && r->starting && r->offered.present &&
+	    r->next.head.start.rank <= r->start.rank)
+		stands_judge(node, r);
 	uint64_t *highest =
 	    votes_word(&node->sim->oracle.votes, about(instance, ABOUT_BEGUN, 0, 0));
 	if (r->start.rank <= *highest)

@@ -217,3 +217,37 @@ state_pbft(struct sim_node *node, uint16_t instance, bool opened)
 		    "checkpoints: replica %u has %" PRIu64 " of instance %u stable with %u votes",
 		    node->index, stable, instance, quorum_count(voters));
 }
+
+static uint64_t
+read_key(const struct sim_node *replica, uint16_t client, uint64_t timestamp)
+{
+	return with_seq(about(replica->index, ABOUT_READ, client, node_view(replica)), timestamp);
+}
+
+/* A read sees each batch that had this replica's COMMIT before, since that may have been answered.
+ */
+void
+sealed_pbft(struct sim_node *node, const struct send *send)
+{
+	struct sim *sim = node->sim;
+	struct votes *votes = &sim->oracle.votes;
+	const struct message_header *h = send->header;
+	sealed_byzantine(node, send);
+	if (sim->options.instances > 1)
+		return;
+	for (uint16_t i = 0; node->client != NULL && h->type == BFT_READ && i < sim->replicas_count;
+	     i++) {
+		uint64_t seq = *votes_word(votes, about(0, ABOUT_PREPARED_LAST, i, 0));
+		bool current = votes_hold(votes, with_seq(about(0, ABOUT_PREPARED, i, 0), seq),
+		    node_view(&sim->nodes[i]) + 1);
+		(void)votes_add(
+		    votes, read_key(&sim->nodes[i], h->sender, h->seq), current ? seq : 0);
+	}
+	if (h->type == MESSAGE_REPLY && (h->view & BFT_REPLY_READ) != 0 &&
+	    !node->replica->transfer.active &&
+	    executor_position(&node->replica->executor) <
+		*votes_word(votes, read_key(node, send->client, h->seq)))
+		sim_fail(sim,
+		    "stale read: replica %u answers client %u without a batch that it has prepared",
+		    node->index, send->client);
+}

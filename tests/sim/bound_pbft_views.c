@@ -124,11 +124,32 @@ is_first(struct sim_node *node, const struct pbft *r, const struct change *c)
 	return first;
 }
 
+/* A backup leaves only a view that others have reached, or they might never catch up with it. */
+static void
+departure_judge(struct sim_node *node, const struct pbft *r)
+{
+	struct sim *sim = node->sim;
+	uint16_t instance = r->me.config.instance;
+	uint64_t key = about(instance, ABOUT_VIEW, node->index, 0);
+	if (r->me.view <= promise_raise(&sim->oracle, key, 0))
+		return;
+	uint64_t left = promise_raise(&sim->oracle, key, r->me.view) - 1;
+	uint32_t count = 0;
+	for (uint16_t i = 0; i < sim->replicas_count; i++)
+		count += !sim->nodes[i].correct ||
+			 promise_raise(&sim->oracle, about(instance, ABOUT_VIEW, i, 0), 0) >= left;
+	if (count <= sim->options.faults && replica_primary(r, left) != node->index)
+		sim_fail(sim,
+		    "views: replica %u leaves view %" PRIu64 ", which no others have reached",
+		    node->index, left);
+}
+
 void
 state_pbft_views(struct sim_node *node, uint16_t instance)
 {
 	const struct pbft *r = node_machine(node, instance);
 	bool entered = is_first(node, r, &r->entered);
+	departure_judge(node, r);
 	if (entered)
 		set_judge(node, r);
 	if (entered || r->start > r->checkpoints.stable)

@@ -95,6 +95,18 @@ leader_judge(struct sim_node *node, const struct raft *r, bool opened)
 	}
 }
 
+/* Only an entry of the leader's own term is committed by counting replicas (3.6.2). */
+static void
+commit_judge(struct sim_node *node, const struct raft *r)
+{
+	if (r->log.committed < r->leading.noop_index &&
+	    !votes_add(
+		&node->sim->oracle.votes, about(0, ABOUT_VIEW, 0, r->me.view), r->log.committed))
+		sim_fail(node->sim,
+		    "leader completeness: replica %u commits entry %" PRIu64 " of an earlier term",
+		    node->index, r->log.committed);
+}
+
 /* Forgotten votes are harmless only once the others have committed an entry since the restart. */
 static void
 recovery_judge(struct sim_node *node, const struct raft *r, bool opened)
@@ -127,6 +139,8 @@ state_raft(struct sim_node *node, uint16_t instance, bool opened)
 		recovery_judge(node, r, opened);
 		if (r->role == RAFT_LEADER)
 			leader_judge(node, r, opened);
+		if (r->role == RAFT_LEADER && !opened)
+			commit_judge(node, r);
 	}
 	novelty_gauge("pending requests", r->requests.pool.count, r->requests.pool.cells_count);
 }

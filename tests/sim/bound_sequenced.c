@@ -6,6 +6,7 @@
 #include <inttypes.h>
 
 #include "promise.h"
+#include "protocols/cft/reply.h"
 #include "protocols/specpaxos/arrival.h"
 
 static uint64_t
@@ -40,6 +41,38 @@ bound_sequenced(struct oracle *o, uint16_t node, const struct message *m)
 			sim_fail(o->sim,
 			    "agreement: replica %u commits another batch at position %" PRIu64,
 			    node, seq);
+	}
+}
+
+/* A majority names the same view and slot, or one reply is final. */
+void
+sealed_nopaxos(struct sim_node *node, const struct send *send)
+{
+	const struct message_header *h = send->header;
+	uint16_t n = node->sim->replicas_count;
+	struct cft_mark mark;
+	if (h->type != MESSAGE_REPLY)
+		return;
+	bool has_body = h->size > sizeof(*h) + proof_size(h->proof, n);
+	memcpy(&mark, has_body ? (const uint8_t *)(h + 1) : h->digest, sizeof(mark));
+	answer_support(node, send,
+	    (struct support){with_seq(h->view, mark.slot), mark.slot != 0 ? n / 2U + 1 : 1});
+}
+
+/* A later view may fill an uncommitted no-op, so no result may rest on one. */
+void
+state_nopaxos(struct sim_node *node, uint16_t instance, bool opened)
+{
+	const struct vr *r = node_machine(node, instance);
+	uint32_t size = 0;
+	if (!node->sim->config->search || opened || !r->active || !vr_leads(r) || r->apply.moving ||
+	    r->stranded)
+		return;
+	for (uint64_t seq = r->log.committed + 1; seq < r->apply.executed; seq++) {
+		if (log_read(&r->log, seq, &size) != NULL && size == 0)
+			sim_fail(node->sim,
+			    "quorums: replica %u executes past the uncommitted no-op %" PRIu64,
+			    node->index, seq);
 	}
 }
 

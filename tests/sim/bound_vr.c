@@ -51,6 +51,13 @@ bound_vr(struct oracle *o, uint16_t node, const struct message *m)
 	} else if (h->type == VR_PREPARE && leads) {
 		memcpy(&head, m->body, sizeof(head));
 		commit_judge(o, h, head.committed);
+		if (o->sim->config->search && h->seq > head.committed &&
+		    !votes_add(&o->votes,
+			with_seq(about(h->instance, ABOUT_VIEW, 0, h->view), h->seq),
+			packet_hash(m->body + sizeof(head), m->body_size - (uint32_t)sizeof(head))))
+			sim_fail(o->sim,
+			    "log matching: two batches have slot %" PRIu64 " and view %" PRIu64,
+			    h->seq, h->view);
 	}
 }
 

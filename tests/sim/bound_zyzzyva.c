@@ -64,4 +64,23 @@ state_zyzzyva(struct sim_node *node, uint16_t instance, bool opened)
 	state_lives(node, &r->lives, &r->changes, !opened && !r->silent);
 	if (!r->resumed)
 		history_judge(node, r);
+	/* Premise 1 of the proof in decide.h. */
+	if (!r->resumed && r->active && r->held.head.view != r->me.view)
+		sim_fail(node->sim, "certificates: replica %u holds none of its view %" PRIu64,
+		    node->index, r->me.view);
+}
+
+/* All speculative replies, a quorum's LOCAL-COMMITs, or f + 1 final replies. */
+void
+sealed_zyzzyva(struct sim_node *node, const struct send *send)
+{
+	const struct message_header *h = send->header;
+	uint32_t n = node->sim->replicas_count;
+	if (h->type == ZYZZYVA_LOCAL_COMMIT)
+		answer_support(node, send,
+		    (struct support){h->type, quorum_size(n, node->sim->options.faults)});
+	if (h->type == MESSAGE_REPLY || h->type == BFT_REPLY_DIGEST)
+		answer_support(node, send, (struct support){BFT_REPLY_DIGEST, n});
+	if ((h->view & BFT_REPLY_TENTATIVE) == 0)
+		sealed_byzantine(node, send);
 }

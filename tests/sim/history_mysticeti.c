@@ -29,7 +29,8 @@ struct style {
 	uint32_t cross;		/* other liars' blocks are cited from the lane so much further */
 	uint32_t batch_percent; /* of the blocks have a request */
 	uint32_t omit_percent;	/* of the parents that a quorum can spare are left out */
-	bool abstains;		/* correct leaders are left out where possible */
+	uint32_t abstainers;	/* lanes that leave correct leaders out where possible, mask */
+	bool backed;		/* only the first liar equivocates, so the others stay trusted */
 	bool newest_first;
 	bool serves;	    /* FETCH is answered */
 	bool votes;	    /* a victim's checkpoint votes are echoed to it */
@@ -49,6 +50,7 @@ static struct puppets {
 	uint64_t rounds[AUTHORS]; /* of each correct replica's last block */
 	uint64_t fed[AUTHORS];	  /* the same, when it was last fed */
 	uint64_t begun_ns;	  /* the start of the fault that is being told */
+	replica_set backers;	  /* the liars with a single lane */
 	struct style style;
 	uint32_t questions_count;
 	struct question {
@@ -78,6 +80,8 @@ keep(struct packet **place, struct packet *packet)
 static struct packet **
 place_of(struct block_name name)
 {
+	if (set_has(puppets.backers, name.author))
+		name.lane = 0;
 	return &puppets.blocks[name.round % ROUNDS][name.author][name.lane];
 }
 
@@ -171,7 +175,7 @@ parents_write(const struct sim *sim, struct block_name name, uint8_t *body, stru
 	for (uint16_t author = 0; author < n && count > quorum; author++) {
 		uint8_t *distance = &body[mysticeti_distance_at(n, author)];
 		bool shunned =
-		    style->abstains && !set_has(sim->liars, author) &&
+		    set_has(style->abstainers, name.lane) && !set_has(sim->liars, author) &&
 		    leads(&sim->plan.protocol, (struct block_name){name.round - 1, author, 0});
 		if (*distance != 0 && (shunned || random_below(r, 100) < style->omit_percent)) {
 			*distance = 0;
@@ -274,6 +278,9 @@ feed(struct sim *sim, const struct fault *f, uint16_t victim)
 		for (replica_set left = f->from; left != 0; left &= left - 1) {
 			name.author = set_first(left);
 			block_send(sim, name, victim);
+			if (puppets.backers != 0 && block_find(name) != NULL)
+				claim_send(&sim->nodes[set_first(puppets.backers)], name,
+				    header_of(block_find(name))->digest, victim);
 			if (style->pushes)
 				twins_push(sim, f->from, name, victim);
 		}
@@ -319,7 +326,8 @@ style_draw(uint64_t seed)
 	style.cross = PICK(&r, 0, 0, 0, 1);
 	style.batch_percent = PICK(&r, 0, 20, 100, 100);
 	style.omit_percent = PICK(&r, 0, 0, 30);
-	style.abstains = PICK(&r, 0, 1);
+	style.abstainers = PICK(&r, 0, UINT32_MAX, UINT32_MAX / 3, UINT32_MAX / 7);
+	style.backed = PICK(&r, 0, 1);
 	style.newest_first = PICK(&r, 0, 1);
 	style.serves = PICK(&r, 0, 1);
 	style.votes = PICK(&r, 0, 1);
@@ -338,6 +346,7 @@ tell(struct sim *sim, const struct fault *f)
 	if (f->start_ns > puppets.begun_ns || puppets.style.lanes == 0) {
 		puppets.begun_ns = f->start_ns;
 		puppets.style = style_draw(f->amount);
+		puppets.backers = puppets.style.backed ? f->from & (f->from - 1) : 0;
 		memset(puppets.fed, 0, sizeof(puppets.fed));
 	}
 	while (puppets.questions_count > 0) {

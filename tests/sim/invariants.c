@@ -61,10 +61,16 @@ invariants_sealed(struct sim_node *node, const struct send *send)
 	struct sim *sim = node->sim;
 	struct oracle *o = &sim->oracle;
 	const struct message_header *h = send->header;
-	if (!sim->config->search || sim->config->protocol.byzantine || o->tentative ||
-	    !node->correct)
+	if (!sim->config->search || !node->correct)
 		return;
-	if (node->client != NULL && (h->type == MESSAGE_REQUEST || h->type == BFT_READ))
+	bool asks = node->client != NULL && (h->type == MESSAGE_REQUEST || h->type == BFT_READ);
+	if (asks)
+		answer_request(o, h);
+	if (sim->config->protocol.hooks->sealed != NULL)
+		sim->config->protocol.hooks->sealed(node, send);
+	if (sim->config->protocol.byzantine || o->tentative)
+		return;
+	if (asks)
 		(void)votes_add(
 		    &o->votes, about(0, ABOUT_INVOKED, h->sender, h->seq), o->answered_position);
 	if (node->replica == NULL || h->type != MESSAGE_REPLY || send->to != 0)

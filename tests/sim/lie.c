@@ -279,7 +279,7 @@ lie_choose(struct sim_node *node, uint16_t to, const struct message_header *h, u
 	return NULL;
 }
 
-/* What this lie makes of a message that is not sealed yet. */
+/* What this lie makes of an unsealed message. In a search, only of one that it applies to. */
 static void
 letter_change(struct sim_node *node, struct lie_letter *copy, const struct message_header *other,
     const struct fault *f, uint64_t word)
@@ -292,7 +292,8 @@ letter_change(struct sim_node *node, struct lie_letter *copy, const struct messa
 		break;
 	case FAULT_BATCH:
 		if (lie_letter_batch(
-			node, copy, lie_old(node, copy->header->type, word >> 32), word))
+			node, copy, lie_old(node, copy->header->type, word >> 32), word) ||
+		    node->sim->config->search)
 			break;
 		/* The message has no batch, so the lie counts as what it becomes. */
 		node->sim->report->faults[FAULT_BATCH]--;
@@ -300,8 +301,9 @@ letter_change(struct sim_node *node, struct lie_letter *copy, const struct messa
 		body_lie(copy, node, word);
 		break;
 	case FAULT_CERTIFICATE:
-		if (lies == NULL || lies->certificate == NULL ||
-		    !lies->certificate(node, copy, word))
+		if ((lies == NULL || lies->certificate == NULL ||
+			!lies->certificate(node, copy, word)) &&
+		    !node->sim->config->search)
 			body_lie(copy, node, word);
 		break;
 	case FAULT_VIEW:
@@ -352,6 +354,15 @@ lie_counted(struct sim_node *node, struct send *send)
 		memcpy(header, copy.header, copy.header->size);
 }
 
+static bool
+lie_is_void(const struct sim *sim, const struct lie_letter *copy, const struct message_header *h)
+{
+	return copy->proof == h->proof &&
+	       sizeof(*h) + copy->body_size + proof_size(h->proof, sim->replicas_count) ==
+		   h->size &&
+	       memcmp(copy->header, h, h->size) == 0;
+}
+
 /* The changed message for one receiver; NULL: none goes out. */
 static struct packet *
 lie_make(struct sim_node *node, const struct send *send, uint16_t to, const struct fault *f,
@@ -371,6 +382,10 @@ lie_make(struct sim_node *node, const struct send *send, uint16_t to, const stru
 	if (send->header->proof == PROOF_COUNTER && word >> 40 & 1)
 		return packet_make(send->header, send->header->size);
 	letter_change(node, &copy, other, f, word);
+	/* A message that a liar relays would lose its proof. */
+	if (node->sim->config->search && (f->kind == FAULT_BATCH || f->kind == FAULT_CERTIFICATE) &&
+	    lie_is_void(node->sim, &copy, send->header))
+		return packet_make(send->header, send->header->size);
 	struct packet *p = lie_seal(node, &copy, to, send->client);
 	if (f->kind == FAULT_PARTIAL_VECTOR || f->kind == FAULT_BAD_PROOF)
 		vector_break(node->sim, p, f, word);

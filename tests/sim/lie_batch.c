@@ -133,6 +133,9 @@ lie_batch(const struct sim *sim, struct lie_body *body, const struct packet *oth
 	struct message m;
 	if (!mixture_read(&now, scope, body->bytes, body->size))
 		return false;
+	/* Batches of a search are so small that most of the other lies would just empty them. */
+	if (sim->config->search && lie == BATCH_WITHOUT_CLIENT)
+		lie = BATCH_FORGED;
 	uint32_t which = (uint32_t)((word >> 8) % now.count);
 	mixture_make(&made, &now, lie, which);
 	if (lie == BATCH_STALE && other != NULL &&

@@ -9,6 +9,7 @@
 #include "engine/api/batch.h"
 #include "engine/kv/kv_op.h"
 #include "invariants.h"
+#include "promise.h"
 #include "protocols/common/requests.h"
 #include "sim.h"
 #include "witness.h"
@@ -145,6 +146,7 @@ oracle_answered(struct oracle *o, uint32_t slot, const uint8_t *result, uint32_t
 	struct oracle_slot *s = &o->slots[slot];
 	check(s->count > 0);
 	struct asked *a = &s->list[s->count - 1];
+	answer_judge(o, slot);
 	o->answered++;
 	a->answered = true;
 	if (a->executed && !s->faulty && a->kv.op.seq >> SEQ_SHIFT > o->answered_position)

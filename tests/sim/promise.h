@@ -30,6 +30,9 @@ enum {
 	ABOUT_COMMITTED,
 	ABOUT_VOTERS,
 	ABOUT_INVOKED,
+	ABOUT_ANSWER,
+	ABOUT_READ,
+	ABOUT_VIEW,
 };
 
 /* A key for the table of votes. Only `view` has room for a hash. */
@@ -48,6 +51,32 @@ with_seq(uint64_t about, uint64_t seq)
 
 /* In a search: the correct replicas that have sent a vote of this type, view, seq and digest. */
 replica_set promise_voters(struct oracle *o, const struct message_header *vote);
+
+/* Raises the word that is kept about `key` to `value`, and returns it. */
+static inline uint64_t
+promise_raise(struct oracle *o, uint64_t key, uint64_t value)
+{
+	uint64_t *word = votes_word(&o->votes, key);
+	*word = value > *word ? value : *word;
+	return *word;
+}
+
+/* What a reply counts towards: an answer takes `needed` replicas with the same `claim`. */
+struct support {
+	uint64_t claim;
+	uint32_t needed;
+};
+/* In a mode with the hook `sealed`, a client accepts no answer that lacks such support. */
+void answer_request(struct oracle *o, const struct message_header *request);
+void answer_support(struct sim_node *node, const struct send *reply, struct support support);
+void answer_judge(struct oracle *o, uint32_t slot);
+/* f + 1 final replies, or a quorum's tentative ones. */
+void sealed_byzantine(struct sim_node *node, const struct send *send);
+/* A majority has sent something since the client asked. */
+void sealed_majority(struct sim_node *node, const struct send *send);
+void sealed_nopaxos(struct sim_node *node, const struct send *send);
+void sealed_pbft(struct sim_node *node, const struct send *send);
+void sealed_zyzzyva(struct sim_node *node, const struct send *send);
 
 /* A replica's log as an election or a view change sees it. */
 struct ranked_log {
@@ -80,6 +109,7 @@ void bound_hotstuff2(struct oracle *o, uint16_t node, const struct message *m);
 void bound_sequenced(struct oracle *o, uint16_t node, const struct message *m);
 /* The last slot that it has acknowledged (ABOUT_PREPARED) or voted in (ABOUT_PREPARED_LAST). */
 uint64_t promised_raise(struct sim_node *node, uint32_t what, uint64_t view, uint64_t seq);
+void state_nopaxos(struct sim_node *node, uint16_t instance, bool opened);
 void bound_speculative(struct oracle *o, uint16_t node, const struct message *m);
 void state_speculative(struct sim_node *node, uint16_t instance, bool opened);
 void bound_fastpaxos(struct oracle *o, uint16_t node, const struct message *m);

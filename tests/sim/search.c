@@ -215,7 +215,7 @@ walk(struct sim *sim)
 		struct novelty novelty = phase_play(sim, depth);
 		if (branch_off())
 			branch_heal(sim, SEARCH_LIARS_SILENT);
-		if (!shared->failed && search_has_lasting_lie() && branch_off())
+		if (!shared->failed && search_liars_may_go_on() && branch_off())
 			branch_heal(sim, SEARCH_LIARS_GO_ON);
 		if (is_over() || !search_has_room())
 			break;

@@ -19,7 +19,9 @@ enum {
 	MTU_CHEAP = 2000,   /* proposals fit, and envelopes take few pages, which forks must copy */
 	ROUNDS_MAX = 200,   /* of a phase */
 	ROUNDS_ROOM = 2000, /* no phase begins after so many faults */
-	LEAST_CLUSTERS = 16,
+	LEAST_CLUSTERS = 8,
+	LEAPS_SIEGE = 500,
+	INTERVAL_LONG = 64,
 	AUDIT_EVERY = 32,
 };
 
@@ -78,6 +80,17 @@ settings_draw(struct sim_config *c, struct random *r)
 	}
 }
 
+static void
+variants_draw(const struct sim_config *given, struct options *o, struct random *r)
+{
+	uint32_t accepts = given->protocol.protocol->accepts;
+	o->stable_leader |=
+	    random_below(r, 6) == 0 && (accepts & ACCEPTS_STABLE_LEADER) != 0 && !o->lanes;
+	/* Frequent checkpoints would end many a stall by a state transfer. */
+	if (random_below(r, 6) == 0 && !options_given(&given->options, OPTION_CHECKPOINT_INTERVAL))
+		o->checkpoint_interval = INTERVAL_LONG;
+}
+
 const struct sim_config *
 search_configure(const struct sim_config *given)
 {
@@ -130,6 +143,8 @@ search_configure(const struct sim_config *given)
 	if (cheap && !least && !options_given(&given->options, OPTION_REPLICAS) &&
 	    (p->flags & (PROTOCOL_SINGLE | PROTOCOL_TRUSTED)) == 0)
 		o->replicas += random_below(&r, 10) == 0;
+	if (cheap && !enumerates)
+		variants_draw(given, o, &r);
 	if (given->drive != NULL)
 		config.drive = given->drive;
 	return &config;
@@ -187,6 +202,10 @@ search_cast_draw(struct sim *sim)
 	/* A wrong clock matters most where the first batches get their time. */
 	if (d->wrong_clock != 0 && chance(d, 50))
 		d->wrong_clock = d->sequencers != 0 ? d->sequencers & -d->sequencers : 1;
+	/* So does a liar. */
+	if (d->liars != 0 && !set_has(d->liars, 0) && sim->config->twins_rounds == 0 &&
+	    chance(d, 40))
+		d->liars = (d->liars & (d->liars - 1)) | 1;
 	if (d->liars != 0)
 		liars_draw(d);
 	d->clients_lie &= (d->liars == 0 || chance(d, 25)) && sim->config->twins_rounds == 0;
@@ -342,11 +361,17 @@ turns_move(struct drawer *d)
 static void
 restarts_move(struct drawer *d)
 {
-	static const enum fault_cue cues[] = {
-	    CUE_PROPOSED, CUE_PROPOSED, CUE_WRITTEN, CUE_ANSWERED, CUE_EXECUTED, CUE_LEFT};
+	static const enum fault_cue cues[] = {CUE_PROPOSED, CUE_PROPOSED, CUE_WRITTEN, CUE_ANSWERED,
+	    CUE_EXECUTED, CUE_LEFT, CUE_STABLE, CUE_FETCHED, CUE_SENT};
 	const replica_set struck[] = {ROLE_ACTOR, ROLE_ACTOR, ROLE_LEADER, d->replicas, d->victim};
 	for (uint64_t left = 1 + below(d, 4); left > 0; left--) {
-		wait_for(d, ANY_OF(d, cues));
+		step_now(d, 2);
+		if (d->model->durable && chance(d, 50))
+			add(d, (struct fault){.kind = FAULT_SLOW_DISK,
+				   .from = ROLE_LEADER,
+				   .amount = 20 * d->model->delay_ns});
+		add(d, (struct fault){.kind = FAULT_LOAD, .amount = below(d, 12)});
+		wait_for(d, d->step.step < 4 ? CUE_PROPOSED : ANY_OF(d, cues));
 		step_now(d, 1);
 		d->step.lag_ns = chance(d, 50) ? 0 : below(d, 3 * d->model->delay_ns);
 		cut_add(d, chance(d, 75) ? CUT_RESTART : CUT_AMNESIA, ANY_OF(d, struck));
@@ -366,7 +391,7 @@ rounds_move(struct drawer *d)
 			   .to = d->replicas & ~d->liars,
 			   .amount = adversary.style});
 	uint32_t type = chance(d, 80) ? ROUND_PLAIN : PICK(&d->random, ROUND_STEADY, ROUND_RELAPSE);
-	for (uint64_t left = 1 + below(d, ROUNDS_MAX); left > 0; left--) {
+	for (uint64_t left = 1 + below(d, ROUNDS_MAX >> below(d, 3)); left > 0; left--) {
 		if (chance(d, 2))
 			adversary.style = below(d, UINT32_MAX);
 		add(d, (struct fault){.kind = FAULT_ROUND,
@@ -375,6 +400,76 @@ rounds_move(struct drawer *d)
 	}
 	if (d->liars != 0 && !adversary.has_puppets && chance(d, 50))
 		swarm_lie_draw(d);
+}
+
+/* A replica's messages arrive only when it has lost its memory since, and perhaps recovered. */
+static void
+ghosts_move(struct drawer *d)
+{
+	uint64_t late_ns = (1 + below(d, 12)) * d->timeout_ns;
+	step_now(d, 2);
+	add(d,
+	    (struct fault){.kind = FAULT_SLOW, .from = d->victim, .to = d->all, .amount = late_ns});
+	for (uint32_t i = 0; i < 2; i++) {
+		if (i > 0 || chance(d, 70))
+			cut_add(d, CUT_AMNESIA, d->victim);
+		wait_for(d, CUE_TIME);
+		d->schedule->list[d->schedule->count - 1].lag_ns += i * late_ns;
+		step_now(d, 1);
+	}
+}
+
+/* Hundreds of views fail, or every other one does. */
+static void
+siege_move(struct drawer *d)
+{
+	const struct fault_model *m = d->model;
+	struct fault f = {.kind = FAULT_UNHEARD, .to = d->all};
+	f.from = chance(d, 50) ? d->all : d->replicas & UINT64_MAX / 3; /* every other one */
+	f.amount = chance(d, 30) ? sim_normal_case(d->sim) : sim_type_mask(m->leader_type);
+	step_now(d, 1);
+	add(d, f);
+	add(d, (struct fault){
+		   .kind = FAULT_LEAPS, .from = d->all, .amount = 1 + below(d, LEAPS_SIEGE)});
+}
+
+/* A replica falls behind, and the cluster changes just when it fetches a state, or has fetched it.
+ */
+static void
+laggard_move(struct drawer *d)
+{
+	replica_set laggard = chance(d, 50) ? ROLE_LEADER : one_of(d, d->replicas);
+	step_now(d, 3);
+	cut_add(d, CUT_BOTH, laggard);
+	wait_for(d, CUE_LOADED);
+	wait_for(d, CUE_LOADED);
+	step_now(d, 3);
+	add(d, (struct fault){.kind = FAULT_LOSS,
+		   .from = d->replicas,
+		   .to = d->replicas,
+		   .amount = PICK(&d->random, 0, 300, 600)});
+	wait_for(d, chance(d, 50) ? CUE_FETCHING : CUE_FETCHED);
+	adversary.singled = one_of(d, d->replicas);
+}
+
+/* The liars lie as leaders of a working cluster, or in the view changes that lead there. */
+static void
+deceit_move(struct drawer *d)
+{
+	const struct fault leader = {
+	    .kind = FAULT_LEADER, .from = d->liars, .to = d->liars | twins_of(d)};
+	bool early = chance(d, 50);
+	step_now(d, 1);
+	if (!early)
+		add(d, leader);
+	step_now(d, 2);
+	do
+		search_lie_draw(d);
+	while (chance(d, 30));
+	add(d, (struct fault){.kind = FAULT_LOAD, .amount = 1 + below(d, 8)});
+	if (early)
+		add(d, leader);
+	wait_for(d, chance(d, 50) ? CUE_LOADED : CUE_EXECUTED);
 }
 
 /* The liars get to lead, and then lie. */
@@ -457,7 +552,8 @@ habits_draw(struct drawer *d)
 	static void (*const moves[])(struct drawer * d) = {steps_move, steps_move, steps_move,
 	    steps_move, turns_move, turns_move, turns_move, turns_move, minority_move,
 	    minority_move, swarm_uneven_draw, swarm_strains_draw, twins_move, restarts_move,
-	    restarts_move, work_move};
+	    restarts_move, restarts_move, work_move, ghosts_move, ghosts_move, laggard_move,
+	    laggard_move, laggard_move, siege_move};
 	const struct fault_model *m = d->model;
 	uint32_t proposals = sim_type_mask(m->leader_type) | FAULT_ORDERED;
 	uint32_t votes = sim_type_mask(d->sim->config->protocol.known->vote_type);
@@ -465,11 +561,11 @@ habits_draw(struct drawer *d)
 	    0, proposals, votes, votes, m->stages[0], m->stages[1], m->checkpoint, m->leaving};
 	struct adversary *a = &adversary;
 	a->move = ANY_OF(d, moves);
-	if (d->liars != 0 && !a->has_puppets && chance(d, 20))
-		a->move = takeover_move;
+	if (d->liars != 0 && !a->has_puppets && chance(d, 40))
+		a->move = chance(d, 70) ? deceit_move : takeover_move;
 	if (a->worlds_count > 1 && chance(d, 40))
 		a->move = worlds_move;
-	if (chance(d, 50))
+	if (chance(d, 40))
 		a->move = rounds_move;
 	a->style = below(d, UINT32_MAX);
 	if (a->has_puppets && chance(d, 60))
@@ -498,6 +594,23 @@ search_has_room(void)
 	       d->sim->active_count < SIM_ACTIVE_MAX / 2;
 }
 
+/* The cluster goes on without one type of message, in all or in part. */
+static void
+type_loss_draw(struct drawer *d)
+{
+	const struct fault_model *m = d->model;
+	struct fault_omission o = {.types = chance(d, 60) ? m->checkpoint : 0};
+	if (o.types == 0 && m->type_last != 0)
+		o.types = 1U << below(d, min_u32(m->type_last + 1U - MESSAGE_PROTOCOL, 31));
+	o.percent = (uint8_t)PICK(&d->random, 40, 60, 100);
+	o.fields = OMISSION_SENDER | OMISSION_SEQ;
+	o.seed = (uint16_t)below(d, UINT16_MAX);
+	add(d, (struct fault){.kind = FAULT_OMISSION,
+		   .from = d->all,
+		   .to = chance(d, 50) ? d->all : some_of(d, d->replicas),
+		   .amount = fault_omission_pack(o)});
+}
+
 /* Mild faults that outlast a move, so that it meets replicas that differ. */
 static void
 background_draw(struct drawer *d)
@@ -507,6 +620,10 @@ background_draw(struct drawer *d)
 	loss.amount = PICK(&d->random, 30, 100, 250);
 	if (chance(d, 60))
 		add(d, loss);
+	if (chance(d, 50))
+		type_loss_draw(d);
+	if (d->liars != 0 && !adversary.has_puppets && chance(d, 50))
+		search_lie_draw(d);
 	if (d->model->durable && chance(d, 40))
 		add(d,
 		    (struct fault){
@@ -523,8 +640,11 @@ search_phase_draw(uint64_t seed)
 	struct drawer *d = &adversary.drawer;
 	random_init(&d->random, seed, STREAM_PHASE);
 	adversary.phase_first = d->schedule->count;
-	if (chance(d, 40))
+	if (chance(d, 50))
 		background_draw(d);
+	/* The first view has rules of its own. */
+	if (adversary.phase_first == 0 && chance(d, 50))
+		(chance(d, 50) ? restarts_move : work_move)(d);
 	for (uint32_t count = d->schedule->count; d->schedule->count == count;) {
 		if (adversary.move == NULL || chance(d, 50))
 			habits_draw(d);
@@ -532,20 +652,21 @@ search_phase_draw(uint64_t seed)
 	}
 	for (uint32_t i = adversary.phase_first; i < d->schedule->count; i++) {
 		struct fault *f = &d->schedule->list[i];
-		if (f->kind == FAULT_LEAPS && chance(d, 90))
+		if (f->kind == FAULT_LEAPS && adversary.move != siege_move && chance(d, 90))
 			f->amount = 1 + f->amount % LEAPS_USUAL;
 	}
 }
 
 bool
-search_has_lasting_lie(void)
+search_liars_may_go_on(void)
 {
 	const struct schedule *s = adversary.drawer.schedule;
 	for (uint32_t i = adversary.phase_first; i < s->count; i++) {
 		if (fault_is_lie(s->list[i].kind) && s->list[i].end_ns == FAULT_NEVER)
 			return true;
 	}
-	return false;
+	return adversary.drawer.liars != 0 && !adversary.has_puppets &&
+	       chance(&adversary.drawer, 50);
 }
 
 /* The next proposal reaches one replica only, which may also be the only one that clients reach. */
@@ -578,7 +699,23 @@ hindrance_add(struct drawer *d)
 		f = (struct fault){.kind = FAULT_SLOW_DISK,
 		    .from = ROLE_LEADER,
 		    .amount = d->timeout_ns / SWARM_SLOW_PART};
+	else if (chance(d, 40))
+		f.from = d->all;
 	lasting_add(d, f);
+}
+
+/* Where a replica cannot recover, it counts as faulty for good: a link to nobody is cut. */
+static void
+amnesia_add(struct drawer *d)
+{
+	replica_set victim = target(d);
+	step_now(d, 1);
+	if (d->model->amnesia || d->model->single || d->liars != 0) {
+		cut_add(d, CUT_AMNESIA, victim);
+		return;
+	}
+	lasting_add(d, (struct fault){.kind = FAULT_ONE_WAY, .from = victim});
+	add(d, (struct fault){.kind = FAULT_AMNESIA, .from = victim, .end_ns = d->model->delay_ns});
 }
 
 /* Crashes that would exceed f are refused when they are played. */
@@ -592,10 +729,14 @@ search_ending_draw(uint64_t seed, enum search_liars liars)
 	/* A liar's first lie may be its best, so many are tried from states that have seen none. */
 	if (adversary.has_puppets && chance(d, 70))
 		puppets_move(d);
-	if (ending == ENDING_AMNESIA) {
+	if (liars == SEARCH_LIARS_GO_ON && chance(d, 70)) {
 		step_now(d, 1);
-		cut_add(d, CUT_AMNESIA, target(d));
+		search_reticence_draw(d);
+		deceit_move(d);
+		ending = ENDING_PLAIN;
 	}
+	if (ending == ENDING_AMNESIA)
+		amnesia_add(d);
 	if (ending == ENDING_SWARM)
 		swarm_ending_draw(d);
 	if (ending == ENDING_BROADCAST && d->model->faults > 0)

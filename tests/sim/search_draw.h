@@ -25,8 +25,8 @@ void search_cast_draw(struct sim *sim);
 /* Are there step numbers left for another phase and an ending? */
 bool search_has_room(void);
 void search_phase_draw(uint64_t seed);
-/* Has the last phase begun a lie that would outlast the healing? */
-bool search_has_lasting_lie(void);
+/* Is an ending due in which liars go on? Always if the last phase has begun a lasting lie. */
+bool search_liars_may_go_on(void);
 /* The last steps before the network heals. */
 void search_ending_draw(uint64_t seed, enum search_liars liars);
 

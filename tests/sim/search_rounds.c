@@ -153,7 +153,7 @@ omission_draw(struct drawer *d)
 	uint32_t normal = sim_normal_case(d->sim) | FAULT_ORDERED;
 	uint32_t proposals = sim_type_mask(m->leader_type) | FAULT_ORDERED;
 	const uint32_t types[] = {UINT32_MAX, ~m->leaving, normal, normal, proposals,
-	    normal & ~proposals, m->stages[1], m->stages[1] | m->checkpoint};
+	    normal & ~proposals, m->stages[1], m->stages[1] | m->checkpoint, m->checkpoint};
 	struct fault_omission o = {.types = ANY_OF(d, types)};
 	o.types = o.types != 0 ? o.types : normal;
 	o.percent = (uint8_t)PICK(&d->random, 15, 30, 50, 50, 75);
@@ -193,7 +193,7 @@ nodes_draw(struct drawer *d, const struct style *style)
 		add(d, f);
 	}
 	if (chance(d, style->lie) && d->liars != 0)
-		swarm_lie_draw(d);
+		(chance(d, 60) ? search_lie_draw : swarm_lie_draw)(d);
 }
 
 /* Some protocols take one long leap for their own stall. Returns whose clocks run fast instead. */

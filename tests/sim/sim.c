@@ -709,6 +709,9 @@ sim_serve(struct sim *sim)
 		sim->report->settled_ns = sim->now_ns - sim->around.horizon_ns;
 	if (sim->around.bounded)
 		core_recover(sim);
+	/* These modes also repair an idle replica. */
+	if (sim->config->search && sim->config->protocol.known->rotates)
+		core_settle(sim);
 }
 
 /* perf/regress.sh counts its instructions: not those of making nodes ready. */

@@ -111,6 +111,9 @@ struct sim_hooks {
 	/* Optional: after each burst, tells the oracle what the engine does not see. */
 	void (*follow)(struct sim_node *node);
 	const struct sim_history *history; /* optional, for the search */
+	/* Optional, in a search: sees each message of a correct node, and calls answer_support().
+	 */
+	void (*sealed)(struct sim_node *node, const struct send *send);
 };
 
 /* A protocol and what the simulator needs to know of it. */

@@ -19,6 +19,7 @@ enum {
 	LEAP_TIMEOUTS = 32,
 	LEAP_HOPS = 12, /* between two leaps: enough for a view change */
 	SPEED_ROUNDS = 20,
+	SEARCH_INTERVAL_MAX = 16,
 };
 
 /* What was last seen of a replica; a change is a cue. */
@@ -182,6 +183,14 @@ search_watch(struct sim *sim)
 
 /* ---- Load ----------------------------------------------------------------------- */
 
+/* The unit of loads. A search draws longer intervals so that checkpoints are rare. */
+static uint64_t
+interval_of(const struct sim *sim)
+{
+	return min_u32(sim->options.checkpoint_interval,
+	    sim->config->search ? SEARCH_INTERVAL_MAX : UINT32_MAX);
+}
+
 static void
 ask(struct sim *sim, uint64_t count)
 {
@@ -261,8 +270,8 @@ cue_await(struct sim *sim, const struct fault *f)
 	random_init(&play.random, sim_draw(sim, STREAM_PLAY, f->step), STREAM_PLAY);
 	if (f->cue == CUE_LOADED) {
 		uint64_t intervals = sim->config->search ? PICK(&play.random, 2, 4, 4, 8) : 8;
-		answers += random_below(&play.random,
-		    intervals * sim->options.checkpoint_interval * sim->options.instances);
+		answers += random_below(
+		    &play.random, intervals * interval_of(sim) * sim->options.instances);
 		ask(sim, answers);
 	}
 	if (f->cue != CUE_TIME)
@@ -433,6 +442,9 @@ speed_judge(struct sim *sim)
 		elapse(sim, 15 * timeout_ns);
 	}
 	elapse(sim, 15 * timeout_ns);
+	/* Each of its 17 samples may wait for a snapshot. */
+	if (sim->config->protocol.byzantine && set_has(play.slow, sim_leader(sim)))
+		elapse(sim, 20 * timeout_ns);
 	uint64_t view = sim->view_common;
 	uint64_t end_ns =
 	    sim->now_ns + SPEED_ROUNDS * timeout_ns / (play.cut_off != 0 ? 2 : SWARM_SLOW_PART);
@@ -491,6 +503,5 @@ swarm_drive(struct sim *sim)
 		speed_judge(sim);
 	/* A search heals so often that most of its clusters only pass the next checkpoint. */
 	uint64_t intervals = sim->config->search && sim->config->seed % 3 != 0 ? 1 : 3;
-	ask(sim, intervals * sim->options.checkpoint_interval + sim->options.clients +
-		     sim->config->operations);
+	ask(sim, intervals * interval_of(sim) + sim->options.clients + sim->config->operations);
 }

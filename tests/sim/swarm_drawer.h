@@ -134,4 +134,9 @@ void swarm_uneven_draw(struct drawer *d);
 /* Draws all steps of a focused run. */
 void swarm_focus_draw(struct drawer *d);
 
+/* search_lies.c: other batches or certificates, or invented messages, in the present step. */
+void search_lie_draw(struct drawer *d);
+/* Liars go on voting, but for good ignore clients, or some replicas, or one type of message. */
+void search_reticence_draw(struct drawer *d);
+
 #endif

@@ -36,6 +36,17 @@ commit_judge(struct oracle *o, const struct message_header *h, uint64_t committe
 		    h->sender, h->view, h->instance, committed, view - 1);
 }
 
+/* A primary sends before it writes, so after a restart it could give a slot a second batch. */
+static void
+tenure_judge(struct sim_node *node, const struct message_header *h)
+{
+	const struct vr *r = node_machine(node, h->instance);
+	if (r->me.quorum > 1 && !votes_add(&node->sim->oracle.votes,
+				    about(h->instance, ABOUT_VIEW, 0, h->view), r->me.config.nonce))
+		sim_fail(node->sim, "restart: replica %u leads view %" PRIu64 " again", node->index,
+		    h->view);
+}
+
 void
 bound_vr(struct oracle *o, uint16_t node, const struct message *m)
 {
@@ -51,13 +62,8 @@ bound_vr(struct oracle *o, uint16_t node, const struct message *m)
 	} else if (h->type == VR_PREPARE && leads) {
 		memcpy(&head, m->body, sizeof(head));
 		commit_judge(o, h, head.committed);
-		if (o->sim->config->search && h->seq > head.committed &&
-		    !votes_add(&o->votes,
-			with_seq(about(h->instance, ABOUT_VIEW, 0, h->view), h->seq),
-			packet_hash(m->body + sizeof(head), m->body_size - (uint32_t)sizeof(head))))
-			sim_fail(o->sim,
-			    "log matching: two batches have slot %" PRIu64 " and view %" PRIu64,
-			    h->seq, h->view);
+		if (o->sim->config->search && h->seq > head.committed)
+			tenure_judge(&o->sim->nodes[node], h);
 	}
 }
 

@@ -11,6 +11,7 @@ import pathlib
 import re
 import subprocess
 import sys
+import zlib
 from typing import NoReturn
 
 
@@ -25,7 +26,7 @@ def run(args: argparse.Namespace, *words: object) -> subprocess.CompletedProcess
 def search(args: argparse.Namespace, mode: str, *words: object) -> tuple[str, str]:
     """Returns the output, and the failure or an empty string."""
     budget = ["--phases", args.phases] if args.phases else ["--seconds", args.seconds]
-    done = run(args, "-m", mode, "--search", "--seed", args.seed, *budget, *words)
+    done = run(args, "-m", mode, "--search", *budget, *words)
     failure = re.search(r"^FAILED: (.*)", done.stdout, re.M)
     if done.returncode != 0 and failure is None:
         raise OSError(f"the search of {mode} ends with status {done.returncode}")
@@ -45,7 +46,8 @@ def modes(args: argparse.Namespace) -> bool:
     for mode, in chosen(args, "--modes"):
         if "swarm" not in run(args, "-m", mode, "--presets").stdout.split():
             continue
-        log, failure = search(args, mode, "--record", args.output / f"{mode}.schedule",
+        log, failure = search(args, mode, "--seed", args.seed,
+                              "--record", args.output / f"{mode}.schedule",
                               *([] if args.phases else ["--limits"]))
         print(f"{mode}: {log}", flush=True)
         clean &= not failure
@@ -70,7 +72,10 @@ def mutants(args: argparse.Namespace) -> bool:
     print(f"{'rule':30} {'mode':16} {'phases':>6} {'CPU s':>6}  failure")
     for rule, mode in rules:
         record = args.output / f"{mode}-{rule}.schedule"
-        log, failure = search(args, mode, "--break", rule, "--no-shrink", "--record", record)
+        # With one seed, all rules of a mode would meet the same few clusters.
+        seed = args.seed + zlib.crc32(rule.encode()) % 10000
+        log, failure = search(args, mode, "--seed", seed, "--break", rule, "--no-shrink",
+                              "--record", record)
         remark = doubt(args, record, rule) if failure else "NOT FOUND"
         found += not remark
         phases, seconds = re.findall(r"phases (\d+) .* cpu (\S+) s", log)[0]

@@ -31,6 +31,7 @@ enum cut { CUT_NONE, CUT_MUTE, CUT_DEAF, CUT_BOTH, CUT_RESTART, CUT_AMNESIA };
 enum ending {
 	ENDING_PLAIN,	   /* nobody */
 	ENDING_AMNESIA,	   /* nobody, but a replica has to recover */
+	ENDING_BLACKOUT,   /* nobody, but all restart */
 	ENDING_HINDERED,   /* nobody, but the leader or a sequencer stays hindered */
 	ENDING_SWARM,	   /* as in a swarm */
 	ENDING_DEPENDENCE, /* others than those that were set apart */
@@ -89,6 +90,9 @@ variants_draw(const struct sim_config *given, struct options *o, struct random *
 	/* Frequent checkpoints would end many a stall by a state transfer. */
 	if (random_below(r, 6) == 0 && !options_given(&given->options, OPTION_CHECKPOINT_INTERVAL))
 		o->checkpoint_interval = INTERVAL_LONG;
+	if (random_below(r, 6) == 0 && given->protocol.instances && !o->tentative && !o->lanes &&
+	    !options_given(&given->options, OPTION_INSTANCES))
+		o->instances = 2;
 }
 
 const struct sim_config *
@@ -110,7 +114,8 @@ search_configure(const struct sim_config *given)
 	bool cheap = random_below(&r, 8) != 0 || least;
 	if (cheap && !options_given(o, OPTION_REPLICAS) && (p->flags & PROTOCOL_SINGLE) == 0) {
 		bool collude = lies && given->protocol.hooks->history != NULL && PICK(&r, 0, 1, 1);
-		bool two = (collude && !enumerates) || (random_below(&r, 8) == 0 && !least);
+		bool two = (collude && !enumerates) ||
+			   (random_below(&r, p->replicas_per_fault > 2 ? 8 : 4) == 0 && !least);
 		option_set(o, OPTION_FAULTS, &o->faults, two ? 2 : 1);
 		option_set(o, OPTION_REPLICAS, &o->replicas,
 		    p->replicas_per_fault * o->faults + p->replicas_base);
@@ -245,6 +250,23 @@ any_cue(struct drawer *d)
 	return (enum fault_cue)set_first(one_of(d, d->cues));
 }
 
+/* The cluster goes on without one type of message, in all or in part. */
+static void
+type_loss_draw(struct drawer *d)
+{
+	const struct fault_model *m = d->model;
+	struct fault_omission o = {.types = chance(d, 60) ? m->checkpoint : 0};
+	if (o.types == 0 && m->type_last != 0)
+		o.types = 1U << below(d, min_u32(m->type_last + 1U - MESSAGE_PROTOCOL, 31));
+	o.percent = (uint8_t)PICK(&d->random, 40, 60, 100);
+	o.fields = OMISSION_SENDER | OMISSION_SEQ;
+	o.seed = (uint16_t)below(d, UINT16_MAX);
+	add(d, (struct fault){.kind = FAULT_OMISSION,
+		   .from = d->all,
+		   .to = chance(d, 50) ? d->all : some_of(d, d->replicas),
+		   .amount = fault_omission_pack(o)});
+}
+
 /* ---- Twins (Bano et al., OPODIS 2021) --------------------------------------------- */
 
 static uint32_t
@@ -365,13 +387,14 @@ restarts_move(struct drawer *d)
 	    CUE_EXECUTED, CUE_LEFT, CUE_STABLE, CUE_FETCHED, CUE_SENT};
 	const replica_set struck[] = {ROLE_ACTOR, ROLE_ACTOR, ROLE_LEADER, d->replicas, d->victim};
 	for (uint64_t left = 1 + below(d, 4); left > 0; left--) {
+		bool opens = d->step.step <= 1;
 		step_now(d, 2);
-		if (d->model->durable && chance(d, 50))
+		if (d->model->durable && (opens || chance(d, 50)))
 			add(d, (struct fault){.kind = FAULT_SLOW_DISK,
 				   .from = ROLE_LEADER,
 				   .amount = 20 * d->model->delay_ns});
 		add(d, (struct fault){.kind = FAULT_LOAD, .amount = below(d, 12)});
-		wait_for(d, d->step.step < 4 ? CUE_PROPOSED : ANY_OF(d, cues));
+		wait_for(d, opens ? CUE_PROPOSED : ANY_OF(d, cues));
 		step_now(d, 1);
 		d->step.lag_ns = chance(d, 50) ? 0 : below(d, 3 * d->model->delay_ns);
 		cut_add(d, chance(d, 75) ? CUT_RESTART : CUT_AMNESIA, ANY_OF(d, struck));
@@ -439,6 +462,9 @@ static void
 laggard_move(struct drawer *d)
 {
 	replica_set laggard = chance(d, 50) ? ROLE_LEADER : one_of(d, d->replicas);
+	step_now(d, 8);
+	if (chance(d, 60))
+		type_loss_draw(d);
 	step_now(d, 3);
 	cut_add(d, CUT_BOTH, laggard);
 	wait_for(d, CUE_LOADED);
@@ -449,6 +475,10 @@ laggard_move(struct drawer *d)
 		   .to = d->replicas,
 		   .amount = PICK(&d->random, 0, 300, 600)});
 	wait_for(d, chance(d, 50) ? CUE_FETCHING : CUE_FETCHED);
+	if (chance(d, 40)) {
+		wait_for(d, CUE_TIME);
+		cut_add(d, CUT_RESTART, ROLE_ACTOR);
+	}
 	adversary.singled = one_of(d, d->replicas);
 }
 
@@ -594,23 +624,6 @@ search_has_room(void)
 	       d->sim->active_count < SIM_ACTIVE_MAX / 2;
 }
 
-/* The cluster goes on without one type of message, in all or in part. */
-static void
-type_loss_draw(struct drawer *d)
-{
-	const struct fault_model *m = d->model;
-	struct fault_omission o = {.types = chance(d, 60) ? m->checkpoint : 0};
-	if (o.types == 0 && m->type_last != 0)
-		o.types = 1U << below(d, min_u32(m->type_last + 1U - MESSAGE_PROTOCOL, 31));
-	o.percent = (uint8_t)PICK(&d->random, 40, 60, 100);
-	o.fields = OMISSION_SENDER | OMISSION_SEQ;
-	o.seed = (uint16_t)below(d, UINT16_MAX);
-	add(d, (struct fault){.kind = FAULT_OMISSION,
-		   .from = d->all,
-		   .to = chance(d, 50) ? d->all : some_of(d, d->replicas),
-		   .amount = fault_omission_pack(o)});
-}
-
 /* Mild faults that outlast a move, so that it meets replicas that differ. */
 static void
 background_draw(struct drawer *d)
@@ -726,6 +739,8 @@ search_ending_draw(uint64_t seed, enum search_liars liars)
 	random_init(&d->random, seed, STREAM_PHASE);
 	enum ending ending =
 	    d->sim->config->twins_rounds != 0 ? ENDING_PLAIN : (enum ending)below(d, ENDINGS_COUNT);
+	if (ending == ENDING_BLACKOUT && !d->model->durable)
+		ending = ENDING_BROADCAST;
 	/* A liar's first lie may be its best, so many are tried from states that have seen none. */
 	if (adversary.has_puppets && chance(d, 70))
 		puppets_move(d);
@@ -737,6 +752,10 @@ search_ending_draw(uint64_t seed, enum search_liars liars)
 	}
 	if (ending == ENDING_AMNESIA)
 		amnesia_add(d);
+	if (ending == ENDING_BLACKOUT) {
+		step_now(d, 1);
+		cut_add(d, CUT_RESTART, d->replicas);
+	}
 	if (ending == ENDING_SWARM)
 		swarm_ending_draw(d);
 	if (ending == ENDING_BROADCAST && d->model->faults > 0)

@@ -37,6 +37,13 @@ block_note(struct oracle *o, const struct message *m)
 	*votes_word(&o->votes, about(0, ABOUT_JUSTIFIED, 1, hash)) = below;
 }
 
+/* If a view's votes suffice for a QC: the view that its block extends. Else 0. */
+static uint64_t *
+certifiable_on(struct oracle *o, uint16_t instance, uint64_t view)
+{
+	return votes_word(&o->votes, about(instance, ABOUT_VIEW, 0, view));
+}
+
 static void
 lock_judge(struct oracle *o, uint16_t node, const struct message_header *h, uint64_t phase)
 {
@@ -52,6 +59,11 @@ lock_judge(struct oracle *o, uint16_t node, const struct message_header *h, uint
 	*locked = locks > *locked ? locks : *locked;
 	uint64_t *voted = mark_of(o, h->instance, node, MARK_VOTED);
 	*voted = max_u64(*voted, h->view);
+	struct sim *sim = o->sim;
+	if (sim->config->search &&
+	    set_count((promise_voters(o, h) | sim->liars) & set_below(sim->replicas_count)) >=
+		quorum_size(sim->replicas_count, sim->options.faults))
+		*certifiable_on(o, h->instance, h->view) = view;
 }
 
 void
@@ -93,6 +105,23 @@ guarantors_of(struct sim *sim, const struct chain *r)
 	return set;
 }
 
+/* A later QC beside a committed block would override its locks, even if nobody has formed it yet.
+ */
+static void
+rivals_judge(struct sim_node *node, const struct chain *r)
+{
+	uint64_t decided = r->decided.view;
+	for (uint64_t view = decided + 1; view < min_u64(r->view, decided + CHAIN_VIEWS_KEPT);
+	     view++) {
+		uint64_t parent = *certifiable_on(&node->sim->oracle, r->me.config.instance, view);
+		if (parent != 0 && parent < decided)
+			sim_fail(node->sim,
+			    "locks: replica %u commits view %" PRIu64
+			    ", but a quorum has voted for a rival in view %" PRIu64,
+			    node->index, decided, view);
+	}
+}
+
 /* Judges the first replica that takes a height for committed. */
 static void
 decision_judge(struct sim_node *node, const struct chain *r)
@@ -103,6 +132,7 @@ decision_judge(struct sim_node *node, const struct chain *r)
 	if (r->decided.height <= *highest)
 		return;
 	*highest = r->decided.height;
+	rivals_judge(node, r);
 	uint32_t needed = r->rules->final_type == 0 ? r->me.quorum
 						    : quorum_of_kind(r->rules->final_quorum,
 							  sim->replicas_count, sim->options.faults);

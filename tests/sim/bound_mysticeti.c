@@ -11,7 +11,7 @@
 #include "protocols/mysticeti/replica.h"
 
 enum { BLOCKS_PER_BURST = 4, WAVE = 3 };
-enum mark { MARK_SLOT, MARK_STABLE };
+enum mark { MARK_SLOT, MARK_STABLE, MARK_PROPOSED, MARK_TIMEOUTS };
 
 /* Others can accept a block if a correct replica claims it, or if f + 1 are ready. */
 static void
@@ -190,32 +190,46 @@ progress_judge(struct sim_node *node, const struct mysticeti *r)
 		    node->index, r->checkpoints.fetching);
 }
 
-/* A leader with q votes needs a certificate by each correct replica, so none may forgo one. */
+/* In this burst, and not because a wait ran out. */
+static bool
+has_proposed_unhurried(struct sim_node *node, const struct mysticeti *r)
+{
+	uint64_t *seen =
+	    votes_word(&node->sim->oracle.votes, about(0, ABOUT_MARK, node->index, MARK_TIMEOUTS));
+	bool timed_out = *seen != r->figures.timeouts;
+	*seen = r->figures.timeouts;
+	return mark_raise(node->sim, MARK_PROPOSED, node->index, r->own.round) < r->own.round &&
+	       r->own.draft_size != 0 && !timed_out;
+}
+
+/*
+ * A leader may need a certificate by each correct replica. One may forgo it only if a peer with no
+ * more votes has done so, and twins hide that.
+ */
 static void
 wait_judge(struct sim_node *node, const struct mysticeti *r)
 {
 	const struct dag *d = &r->dag;
-	uint64_t round = r->own.next - 1;
+	uint64_t round = r->own.round - 1;
 	uint16_t author =
 	    mysticeti_leader(&r->me.config, (round - 1) * mysticeti_leaders(&r->me.config));
 	const struct dag_block *leader = dag_first(d, round - 1, author);
-	replica_set held = 0;
+	bool twins = false;
 	replica_set cited = 0;
 	replica_set due = 0;
 	for (uint16_t i = 0; leader != NULL && i < d->n; i++) {
 		const struct dag_block *b = dag_first(d, round, i);
-		if (b == NULL && i != node->identity && d->authors[i].latest + 1 >= round &&
+		if (b == NULL && i != node->identity && d->authors[i].latest + WAVE >= round &&
 		    r->peers[i].tardy_until <= round && !dag_suspects(d, i))
 			due |= replica_bit(i);
 		cited |= b != NULL && dag_parent(d, b, author) == leader ? replica_bit(i) : 0;
-		for (; b != NULL; b = dag_twin(b))
-			held |= dag_parent(d, b, author) == leader ? replica_bit(i) : 0;
+		twins |= b != NULL && dag_twin(b) != NULL;
 	}
-	if (set_count(held) >= r->me.quorum && set_count(cited) < r->me.quorum &&
+	if ((twins || d->top <= round) && set_count(cited) < r->me.quorum &&
 	    set_count(cited | due) >= r->me.quorum)
 		sim_fail(node->sim,
 		    "rounds: replica %u does not wait for a certificate in round %" PRIu64,
-		    node->index, r->own.next);
+		    node->index, r->own.round);
 }
 
 static void
@@ -225,8 +239,7 @@ lemmas_judge(struct sim_node *node, const struct mysticeti *r)
 	uint64_t word = random_mix(node->sim->now_ns);
 	commits_judge(node, r);
 	progress_judge(node, r);
-	if (r->own.next >= WAVE && r->own.wait_ns == 0 && !r->own.outdated &&
-	    rule_first_needed(1) == WAVE)
+	if (has_proposed_unhurried(node, r) && r->own.round >= WAVE && rule_first_needed(1) == WAVE)
 		wait_judge(node, r);
 	if (d->pending_count > 0)
 		contested_judge(node, d->pending[word % d->pending_count]);

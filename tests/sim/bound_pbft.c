@@ -135,7 +135,8 @@ static void
 unstable_vote_note(struct oracle *o, uint16_t node, const struct message_header *h)
 {
 	const struct pbft *r = node_machine(&o->sim->nodes[node], h->instance);
-	uint64_t *sent = votes_word(&o->votes, about(h->instance, ABOUT_CHECKPOINT_SENT, node, 0));
+	uint64_t *sent = votes_word(&o->votes,
+	    about(h->instance, ABOUT_CHECKPOINT_SENT, node, o->sim->nodes[node].amnesias));
 	if (h->seq > r->checkpoints.stable)
 		*sent = max_u64(*sent, h->seq);
 }
@@ -163,7 +164,8 @@ restart_judge(struct sim_node *node, const struct pbft *r)
 	struct votes *votes = &node->sim->oracle.votes;
 	uint16_t instance = r->me.config.instance;
 	uint64_t slot = *votes_word(votes, about(instance, ABOUT_PREPARED_LAST, node->index, 0));
-	uint64_t state = *votes_word(votes, about(instance, ABOUT_CHECKPOINT_SENT, node->index, 0));
+	uint64_t state =
+	    *votes_word(votes, about(instance, ABOUT_CHECKPOINT_SENT, node->index, node->amnesias));
 	if (slot > r->checkpoints.stable_seen.seq + r->window_log || state > r->checkpoints.votable)
 		sim_fail(node->sim,
 		    "restart: replica %u voted for slot %" PRIu64 " and checkpoint %" PRIu64
@@ -207,7 +209,7 @@ state_pbft(struct sim_node *node, uint16_t instance, bool opened)
 		window_judge(node, r);
 		state_pbft_views(node, instance);
 		state_lives(node, &r->lives, &r->changes, !opened && !r->silent);
-		if (opened && !r->silent && node->amnesias == 0 && !node->damaged_ever)
+		if (opened && !r->silent && !node->damaged_ever)
 			restart_judge(node, r);
 	}
 	if (node->damaged_ever)

@@ -32,6 +32,7 @@ struct style {
 	uint32_t abstainers;	/* lanes that leave correct leaders out where possible, mask */
 	bool backed;		/* only the first liar equivocates, so the others stay trusted */
 	bool newest_first;
+	bool ahead;	    /* victims are fed up to the round of the foremost correct replica */
 	bool serves;	    /* FETCH is answered */
 	bool votes;	    /* a victim's checkpoint votes are echoed to it */
 	bool pushes;	    /* victims also get twins, and claims that they have not asked for */
@@ -263,6 +264,8 @@ feed(struct sim *sim, const struct fault *f, uint16_t victim)
 {
 	const struct style *style = &puppets.style;
 	uint64_t last = puppets.rounds[victim];
+	for (uint16_t i = 0; style->ahead && i < sim->replicas_count; i++)
+		last = max_u64(last, puppets.rounds[i]);
 	uint64_t count = min_u64(last - puppets.fed[victim], style->depth);
 	struct block_name name = {.lane = victim % style->lanes};
 	puppets.fed[victim] = last;
@@ -334,6 +337,7 @@ style_draw(uint64_t seed)
 	style.claims = random_next(&r);
 	style.claims |= PICK(&r, 0, UINT32_MAX);
 	style.pushes = PICK(&r, 0, 0, 1);
+	style.ahead = PICK(&r, 0, 1);
 	return style;
 }
 

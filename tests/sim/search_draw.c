@@ -442,6 +442,20 @@ ghosts_move(struct drawer *d)
 	}
 }
 
+/* The power fails while replicas differ in what they know. */
+static void
+blackouts_move(struct drawer *d)
+{
+	for (uint64_t left = 1 + below(d, 6); left > 0; left--) {
+		wait_for(d, CUE_ANSWERED);
+		type_loss_draw(d);
+		add(d, (struct fault){.kind = FAULT_LOAD, .amount = 4 + below(d, 20)});
+		step_now(d, 1);
+		d->step.lag_ns = d->timeout_ns / 2;
+		cut_add(d, CUT_RESTART, d->replicas);
+	}
+}
+
 /* Hundreds of views fail, or every other one does. */
 static void
 siege_move(struct drawer *d)
@@ -573,6 +587,11 @@ puppets_move(struct drawer *d)
 	struct fault f = {.kind = FAULT_HISTORY, .from = d->liars, .amount = below(d, UINT32_MAX)};
 	f.to = chance(d, 70) ? victims : some_of(d, victims);
 	add(d, f);
+	/* Then the others rely on the liars for their quorums. */
+	f = (struct fault){.kind = FAULT_SLOW, .from = one_of(d, victims), .to = d->replicas};
+	f.amount = below(d, 20 * d->model->delay_ns);
+	if (chance(d, 50))
+		add(d, f);
 	wait_for(d, any_cue(d));
 }
 
@@ -590,7 +609,7 @@ habits_draw(struct drawer *d)
 	const uint32_t types[] = {
 	    0, proposals, votes, votes, m->stages[0], m->stages[1], m->checkpoint, m->leaving};
 	struct adversary *a = &adversary;
-	a->move = ANY_OF(d, moves);
+	a->move = m->durable && chance(d, 12) ? blackouts_move : ANY_OF(d, moves);
 	if (d->liars != 0 && !a->has_puppets && chance(d, 40))
 		a->move = chance(d, 70) ? deceit_move : takeover_move;
 	if (a->worlds_count > 1 && chance(d, 40))

@@ -31,6 +31,7 @@ EXTENT = papers.Extent(counts=(1, 8, 64, lineup.CLIENTS), sizes=(4, 7, 10, 16),
 HEADLINE = {"crash": "raft", "byzantine": "pbft"}  # the row of each group that README shows
 PREDECESSOR = tomllib.loads((ROOT / "perf/experiments/predecessor.toml").read_text())["published"]
 FEW_REPEATS = 3
+VARIATIONS = ("-512", "-signed")  # these groups get fewer columns
 Rows = dict[str, list[lineup.Row]]  # by the group's key
 
 
@@ -117,6 +118,13 @@ def without_departures(table: output.Table) -> str:
     return table._replace(notes=notes).without("<bottleneck").markdown()
 
 
+def group_text(plan: lineup.Plan, group: lineup.Group, rows: list[lineup.Row]) -> str:
+    table = lineup.table(rows, plan.modes, [INTERVAL])
+    if group.key.endswith(VARIATIONS):
+        table = table.without("n", "median", "p99", "delays", "messages/op")
+    return f"#### {group.title}\n\n" + without_departures(table)
+
+
 def main(arguments: list[str]) -> int:
     options = options_parse(arguments)
     pages = pages_read(options.pages)
@@ -127,7 +135,10 @@ def main(arguments: list[str]) -> int:
     begin = time.monotonic()
     plan = lineup.Plan(options)
     groups = lineup.groups(plan.modes)
-    rows = {group.key: lineup.rows_of(plan, group.entries) for group in groups}
+    rows = {group.key: [lineup.Row(one.title, plan.measure(one, lineup.CLIENTS))
+                        for one in group.entries]
+            if group.key.endswith(VARIATIONS) else lineup.rows_of(plan, group.entries)
+            for group in groups}
     runner = turns.Runner(keep_going=options.force, tries=2 if options.force else 5)
     if not options.force:
         runner.require = quiet_require
@@ -151,8 +162,7 @@ def main(arguments: list[str]) -> int:
     blocks = {
         "headline": headline(plan, rows), "machine": machine_text(plan),
         "predecessor": predecessor(heirs),
-        "tables": "\n".join(f"#### {group.title}\n\n" + without_departures(
-            lineup.table(rows[group.key], plan.modes, [INTERVAL])) for group in groups),
+        "tables": "\n".join(group_text(plan, group, rows[group.key]) for group in groups),
         "plots": "\n".join(f"![{chart.title}]({chart.name}.svg)\n" for chart in charts),
         "disorder": without_departures(disorder.table(late, points).without(*lineup.COST_HEAD)),
         "ratio": ratio.table(ratios).without("real", "bound", "<target").markdown(),

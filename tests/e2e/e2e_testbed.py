@@ -66,6 +66,10 @@ class Rig:
         return json.loads(self.run("--modes=json", ""))
 
 
+def where_all_propose(rig: Rig) -> list[str]:
+    return [mode["name"] for mode in rig.modes() if {"dag", "lanes"} & set(mode["flags"])]
+
+
 def near(value: float, expected: float, share: float = 0.02) -> None:
     assert abs(value - expected) <= share * expected, (value, expected)
 
@@ -114,7 +118,7 @@ def fewer_replicas_reply(rig: Rig) -> None:
         assert result["replies"] == policy and result["retransmissions"] == 0
     down = UNIFORM + "crash r3\ncrash r4\n"
     assert rig.result(f"-m pbft {load} quorum", costs(), down)["retransmissions"] == 0
-    for mode in "pbft", "hotstuff2", "mysticeti", "autobahn":
+    for mode in "pbft", "hotstuff2", *where_all_propose(rig):
         usual, alone = (rig.result(f"-m {mode} {load} {policy}", costs(), down)
                         for policy in ("all", "one"))
         assert alone["p90_us"] < 1.5 * usual["p90_us"], (mode, alone["p90_us"], usual["p90_us"])
@@ -150,7 +154,7 @@ def huge_batches_name_their_digest(rig: Rig) -> None:
 def replicas_share_their_payloads(rig: Rig) -> None:
     """No checkpoint frees a log, and 22 copies of one would take 1,100 MB."""
     (rig.folder / "network").write_text(UNIFORM, encoding="utf-8")
-    for mode in "pbft", "hotstuff2", "mysticeti", "autobahn":
+    for mode in "pbft", "hotstuff2", *where_all_propose(rig):
         words = (f"-m {mode} -f 7 --adaptive -t 400 -w echo:50000/8 --rate 500 --warm 0 -d 2 "
                  "--checkpoint-interval 1024 --mtu 9000 --network network").split()
         with subprocess.Popen([rig.build / "oskr-testbed", *words], cwd=rig.folder,

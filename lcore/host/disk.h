@@ -13,7 +13,7 @@
  * on that lcore, and nobody would be left to report it.
  *
  * Opened and closed on the main lcore. A folder that is open is locked: a second
- * process is refused, for as long as this one lives.
+ * process is refused, for as long as this one lives or the kernel has writes of it.
  */
 #ifndef OSKR_LCORE_DISK_H
 #define OSKR_LCORE_DISK_H

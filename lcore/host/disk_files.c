@@ -35,7 +35,8 @@ disk_files_open(struct disk_files *d, const char *folder, bool reads, char *erro
 	if (locked && (reads || fsync(d->folder) == 0))
 		return true;
 	snprintf(error, DISK_ERROR_SIZE, "%.180s: %s", folder,
-	    locked ? strerror(errno) : "another process uses it: end that first");
+	    locked ? strerror(errno)
+		   : "another process uses it: end that, or let its last writes finish");
 	disk_files_close(d);
 	return false;
 }

@@ -12,7 +12,6 @@ import resource
 import shutil
 import tempfile
 import time
-from pathlib import Path
 
 from commands import publish
 from harness import ROOT, cli, machine, manual, output, runs, servers, turns
@@ -34,14 +33,10 @@ PAGE = ROOT / "docs/measuring/etcd.md"
 
 def idle_shares(clusters: dict[str, list[Server]]) -> dict[str, float]:
     """The share of a core that each cluster's busiest member takes."""
-    def used_ns(server: Server) -> int:
-        threads = Path(f"/proc/{server.pid}/task").glob("*/schedstat")
-        return sum(int(path.read_text().split()[0]) for path in threads)
-
     time.sleep(1)
-    before = {server: used_ns(server) for cluster in clusters.values() for server in cluster}
+    before = {server: server.cpu_s() for cluster in clusters.values() for server in cluster}
     time.sleep(IDLE_S)
-    return {name: max(used_ns(server) - before[server] for server in cluster) / IDLE_S / 1e9
+    return {name: max(server.cpu_s() - before[server] for server in cluster) / IDLE_S
             for name, cluster in clusters.items()}
 
 

@@ -4,6 +4,7 @@
 
 Usage: e2e_backup.py BUILD [STORY...]    `all-modes`: every mode and fixture
 """
+import fcntl
 import os
 import random
 import re
@@ -657,6 +658,11 @@ def later_epoch(s: Servers) -> None:
     assert len(whole) >= 2, said
     load(checker, f"file-{whole[0]}")
     assert ask(checker, ["MGET", "before", "after", "last"]) == [[b"1"] * 3]
+    # The kernel holds this lock while it has writes of a killed member.
+    folder = os.open(next(Path(f"a-{whole[0]}").glob("replica-*/epoch-1-*")), os.O_RDONLY)
+    fcntl.flock(folder, fcntl.LOCK_EX)
+    oskr("backup", "early", "--data", f"a-{whole[0]}", status=REFUSED, says="last writes")
+    os.close(folder)
 
 
 def replica_processes(s: Servers) -> None:

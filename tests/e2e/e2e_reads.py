@@ -20,6 +20,7 @@ from clusters.store import Store
 SMALL = ["--app-memory", "16", "--checkpoint-interval", "16"]
 READS = 200
 ROUNDS_MAX = 100
+os.environ["OSKR_IO_URING"] = "0"  # its writes do not count in wchar
 
 
 def written_by_reads(store: Store, rounds: int = ROUNDS_MAX) -> int:

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Checks and a relay for e2e_sockets.py and e2e_encryption.py."""
+import contextlib
 import os
 import select
 import socket
@@ -68,8 +69,12 @@ class Cluster(Nodes):
     def sleeps(self) -> None:
         """No process polls: it would run all the time, or wake thousands of times a second."""
         def figures(pid: int) -> tuple[int, int]:
-            threads = Path(f"/proc/{pid}/task").glob("*/schedstat")
-            rows = [path.read_text().split() for path in threads]
+            rows = []
+            # The workers of io_uring come and go.
+            for thread in Path(f"/proc/{pid}/task").iterdir():
+                with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+                    if not (thread / "comm").read_text().startswith("iou-"):
+                        rows.append((thread / "schedstat").read_text().split())
             return sum(int(row[0]) for row in rows), sum(int(row[2]) for row in rows)
 
         def quiet() -> bool:

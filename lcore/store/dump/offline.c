@@ -324,6 +324,9 @@ epoch_enter(struct journal_owner *owner, struct finding *f)
 	owner->protocol = o.plan.plan.protocol.protocol;
 	owner->replica = (uint16_t)o.plan.index;
 	o.epoch_disk = epoch > 0 ? disk_open_read(o.plan.stage->folder, f->damage) : NULL;
+	/* A folder that is merely locked has a sound journal, which the backup must not lack. */
+	if (epoch > 0 && o.epoch_disk == NULL && access(o.plan.stage->folder, R_OK) == 0)
+		return dump_fail("%s", f->damage);
 	return true;
 }
 

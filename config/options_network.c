@@ -30,7 +30,7 @@ options_resolve_network(
 		config_error_set(error, cause.line, "%s: %s", program->name, cause.text);
 		return -EINVAL;
 	}
-	if (options->round_trip_ns == 0)
+	if (options->round_trip_ns == 0 && !options_given(options, OPTION_ROUND_TRIP))
 		options->round_trip_ns = net_scenario_round_trip_ns(&scenario);
 	options->scenario = names.incomplete ? NULL : &scenario;
 	return 0;

@@ -26,6 +26,14 @@ enum {
 	MEASURE_CHECKPOINTS = 8,   /* of the key-value store, where each has much to hash */
 };
 
+/* The phases of a run follow the network even if --round-trip 0 hides it from the nodes. */
+static uint64_t
+trip_ns(const struct options *o)
+{
+	bool hidden = o->round_trip_ns == 0 && o->scenario != NULL;
+	return hidden ? net_scenario_round_trip_ns(o->scenario) : o->round_trip_ns;
+}
+
 static struct testbed_task *
 client_task(const struct testbed *bed, uint32_t index)
 {
@@ -174,8 +182,8 @@ warm_up(struct testbed *bed)
 	const struct options *o = bed->options;
 	bool given = options_given(o, OPTION_WARM);
 	phase_set(bed, CLIENT_WARM);
-	testbed_advance(bed,
-	    bed->now_ns + (given ? o->warm_ns : WARM_NS + WARM_ROUND_TRIPS * o->round_trip_ns));
+	testbed_advance(
+	    bed, bed->now_ns + (given ? o->warm_ns : WARM_NS + WARM_ROUND_TRIPS * trip_ns(o)));
 	if (given || o->rate > 0)
 		return 0;
 	answers_await(bed, bed->now_ns);
@@ -199,7 +207,7 @@ duration_choose(const struct testbed *bed, double latency_ns, double batch_rate)
 	const struct options *o = bed->options;
 	if (options_given(o, OPTION_SECONDS) || bed->events_done < bed->scenario.count)
 		return o->seconds_ns;
-	double ns = MEASURE_NS + MEASURE_ROUND_TRIPS * (double)o->round_trip_ns;
+	double ns = MEASURE_NS + MEASURE_ROUND_TRIPS * (double)trip_ns(o);
 	ns = fmax(ns, MEASURE_LATENCIES * latency_ns);
 	if (o->rate > 0)
 		ns = fmax(ns, MEASURE_OPERATIONS * 1e9 * o->pack / (double)o->rate);
@@ -258,7 +266,7 @@ measure(struct testbed *bed, uint64_t duration_ns)
 static void
 paths_open(struct testbed *bed)
 {
-	uint64_t until_ns = bed->now_ns + OPEN_NS + OPEN_ROUND_TRIPS * bed->options->round_trip_ns;
+	uint64_t until_ns = bed->now_ns + OPEN_NS + OPEN_ROUND_TRIPS * trip_ns(bed->options);
 	for (uint32_t i = 0; i < bed->tasks_count; i++)
 		bed->tasks[i].wake_ns = until_ns;
 	testbed_advance(bed, until_ns);

@@ -31,6 +31,7 @@ defaults_follow_the_round_trip(void)
 		uint32_t window, batch, interval;
 	} cases[] = {
 	    {"-m pbft", 50, 250, 1000, 8, 100, 128},
+	    {"-m pbft --round-trip 0 --network world", 50, 250, 1000, 8, 100, 128},
 	    {"-m pbft --round-trip 2", 58, 266, 1040, 16, 100, 128},
 	    {"-m pbft --round-trip 100", 450, 1050, 3000, 64, 1100, 128},
 	    {"-m pbft --round-trip 5000", 20050, 40250, 101000, 64, 4096, 128},

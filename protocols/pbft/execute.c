@@ -163,7 +163,7 @@ batch_done(struct pbft *r, const struct executed *e, struct outbox *out)
 	if (e->seq > r->reached)
 		r->reached = e->seq;
 	r->progress_ns = r->me.now_ns;
-	r->executed_ns = r->me.now_ns;
+	(void)siblings_on_executed(&r->siblings, &r->requests);
 	const struct slot *s = log_find(r, e->seq);
 	if (s != NULL && s->accepted && s->view == r->me.view) {
 		/* The commit phase tells how slow messages are. */

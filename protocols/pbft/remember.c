@@ -444,7 +444,7 @@ remember_resume(struct pbft *r, struct outbox *out)
 	lives_resume(&r->lives, r->silent);
 	snapshot_trust(r, out);
 	r->progress_ns = r->me.now_ns;
-	r->executed_ns = r->me.now_ns;
+	r->siblings.executed_ns = r->me.now_ns;
 	r->requests.head_ns = r->me.now_ns;
 	r->tick_at_ns = r->me.now_ns;
 	r->reached = max_u64(r->reached, answered_at_most(r));

@@ -22,6 +22,7 @@
 #include "protocols/bft/signing.h"
 #include "protocols/bft/watch.h"
 #include "protocols/common/replies.h"
+#include "protocols/common/siblings.h"
 #include "protocols/common/timers.h"
 #include "protocols/pbft/decide.h"
 #include "protocols/pbft/mutant.h"
@@ -208,8 +209,8 @@ struct pbft {
 	uint64_t start;	       /* the checkpoint that this view starts from: see slot_is_open() */
 
 	/* Timers. */
-	uint64_t progress_ns;  /* when the lowest unexecuted slot became that */
-	uint64_t executed_ns;  /* when a batch was executed last */
+	uint64_t progress_ns; /* when the lowest unexecuted slot became that */
+	struct siblings siblings;
 	uint64_t full_ns;      /* when q VIEW-CHANGEs for `view` were in; 0: not yet */
 	uint64_t refused;      /* the last batch of this view that was refused: time or MACs */
 	uint64_t missed_ns;    /* when a tick last found a proposal that only others have */

@@ -65,6 +65,21 @@ slots_wait(const struct pbft *r)
 	return (r->highest > done || siblings || recovering) && !r->checkpoints.moving;
 }
 
+/* What this instance has decided is not executed, for a sibling's slots are missing. */
+static bool
+siblings_are_late(const struct pbft *r)
+{
+	return r->active && r->delivered > r->executed && r->delivered == r->committed &&
+	       siblings_have_stalled(&r->siblings, &r->me);
+}
+
+static bool
+slot_is_owed(const struct pbft *r)
+{
+	return r->committed < siblings_slot_owed(&r->me, r->frontier, r->executed) &&
+	       log_votable(r, r->committed + 1);
+}
+
 void
 view_change_await(struct pbft *r, uint64_t recovery)
 {
@@ -77,7 +92,8 @@ void
 view_change_on_frontier(struct pbft *r, uint64_t frontier)
 {
 	/* Slots that siblings have passed are waited for although nobody asks for anything. */
-	if (frontier != r->frontier && !slots_wait(r))
+	if (frontier != r->frontier &&
+	    (!slots_wait(r) || (siblings_are_late(r) && !slot_is_owed(r))))
 		r->progress_ns = r->me.now_ns;
 	r->frontier = frontier;
 }
@@ -128,28 +144,13 @@ view_change_deadline(const struct pbft *r)
 	return patience_ends(r);
 }
 
-/* What this instance has decided is not executed, for a sibling's slots are missing. */
-static bool
-siblings_are_waited_for(const struct pbft *r)
-{
-	return r->active && r->me.config.instances_count > 1 && r->delivered > r->executed &&
-	       r->delivered == r->committed;
-}
-
-static bool
-siblings_are_late(const struct pbft *r)
-{
-	return siblings_are_waited_for(r) &&
-	       r->me.now_ns - r->executed_ns >= r->me.config.view_timeout_ns / 4;
-}
-
 /* Batches are executed, and the oldest request cannot be through yet on so slow a network. */
 static bool
 network_is_late(const struct pbft *r)
 {
 	const struct pool *pool = &r->requests.pool;
 	return r->active && pool->first != 0 &&
-	       r->me.now_ns - r->executed_ns < r->me.config.view_timeout_ns &&
+	       r->me.now_ns - r->siblings.executed_ns < r->me.config.view_timeout_ns &&
 	       r->me.now_ns - pool->cells[pool->first - 1].arrived_ns <
 		   PBFT_REQUEST_TRIPS * r->watch.measured.network_ns;
 }
@@ -164,9 +165,11 @@ view_change_on_timer(struct pbft *r, struct outbox *out)
 	}
 	if (patience_ends(r) <= r->me.now_ns && (siblings_are_late(r) || network_is_late(r))) {
 		/* This instance's primary is not to blame: the wait begins anew. */
-		r->progress_ns = r->me.now_ns;
 		r->requests.head_ns = r->me.now_ns;
-	} else if (patience_ends(r) <= r->me.now_ns) {
+		if (network_is_late(r) || !slot_is_owed(r))
+			r->progress_ns = r->me.now_ns;
+	}
+	if (patience_ends(r) <= r->me.now_ns) {
 		backoff_on_failure(&r->backoff, BACKOFF_DOUBLINGS_MAX);
 		view_change_begin(r, r->me.view + 1,
 		    r->active ? "leaves view %lu for %lu, executed %lu: a request waits too long"

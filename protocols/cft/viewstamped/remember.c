@@ -278,7 +278,7 @@ vr_remember_begin(struct vr *r, struct outbox *out)
 	if (r->lost || !r->resumed)
 		return;
 	r->change_ns = r->me.now_ns;
-	r->executed_ns = r->me.now_ns;
+	r->siblings.executed_ns = r->me.now_ns;
 	r->requests.head_ns = r->me.now_ns;
 	requests_moved(&r->requests);
 	apply_requeue(&r->apply, &r->log, &r->requests);

@@ -18,6 +18,7 @@
 #include "protocols/cft/viewstamped/wire.h"
 #include "protocols/common/progress.h"
 #include "protocols/common/reads.h"
+#include "protocols/common/siblings.h"
 #include "protocols/common/timers.h"
 
 enum {
@@ -170,7 +171,7 @@ struct vr {
 	uint64_t stamp_ns;	 /* when a sequencer was last heard */
 	uint64_t successor_view; /* the view that vr_step_down() asked for; 0: none */
 	uint64_t asked_ns;	 /* when a START-VIEW was asked for last */
-	uint64_t executed_ns;
+	struct siblings siblings;
 	uint64_t wanted;  /* the view that this replica would rather be in */
 	uint64_t calm_ns; /* from then on no recent commit has been slow */
 	struct backoff backoff;
@@ -362,7 +363,8 @@ vr_order_on_progress(struct vr *r)
 {
 	uint64_t busy_ns = r->me.config.view_timeout_ns << VR_BACKOFF_BUSY;
 	uint64_t settled = min_u64(r->apply.executed, r->log.committed);
-	r->executed_ns = r->me.now_ns;
+	if (siblings_on_executed(&r->siblings, &r->requests))
+		r->progress_ns = r->me.now_ns;
 	if (settled <= r->credited)
 		return;
 	r->credited = settled;

@@ -139,9 +139,9 @@ vr_view_deadline(const struct vr *r)
 static bool
 siblings_are_late(const struct vr *r)
 {
-	return r->active && r->me.config.instances_count > 1 &&
-	       r->apply.delivered > r->apply.executed && r->apply.delivered == r->log.committed &&
-	       r->me.now_ns - r->executed_ns >= r->me.config.view_timeout_ns / 4;
+	return r->active && r->apply.delivered > r->apply.executed &&
+	       r->apply.delivered == r->log.committed &&
+	       siblings_have_stalled(&r->siblings, &r->me);
 }
 
 void
@@ -151,9 +151,11 @@ vr_view_on_timer(struct vr *r, struct outbox *out)
 	bool alone = !vr_view_is_doubted(r) || !RULE(VR_OTHERS_UNHEARD);
 	if (siblings_are_late(r) && alone) {
 		/* This instance's primary is not to blame: the wait begins anew. */
-		r->progress_ns = r->me.now_ns;
 		r->requests.head_ns = r->me.now_ns;
-		return;
+		if (r->log.committed >= siblings_slot_owed(&r->me, r->frontier, r->apply.executed))
+			r->progress_ns = r->me.now_ns;
+		if (vr_view_deadline(r) > r->me.now_ns)
+			return;
 	}
 	vr_view_want(r, out);
 }

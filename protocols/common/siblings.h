@@ -1,0 +1,58 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * With several instances, a decided batch waits for the slots of its siblings. These rules tell
+ * that wait from a failure of the instance's own primary. Part of a machine; one core.
+ */
+#ifndef OSKR_PROTOCOLS_COMMON_SIBLINGS_H
+#define OSKR_PROTOCOLS_COMMON_SIBLINGS_H
+
+#include "protocols/common/numbers.h"
+#include "protocols/common/requests.h"
+
+enum { SIBLINGS_STALL_PART = 4 }; /* of the view timeout: a longer pause in execution is a stall */
+
+struct siblings {
+	uint64_t executed_ns; /* when this instance last executed a batch */
+	uint64_t resumed_ns;  /* when the last stall ended */
+	uint32_t stalls;      /* how many the oldest request has been through */
+};
+
+static inline bool
+siblings_have_stalled(const struct siblings *s, const struct member *me)
+{
+	return me->config.instances_count > 1 &&
+	       me->now_ns - s->executed_ns >= me->config.view_timeout_ns / SIBLINGS_STALL_PART;
+}
+
+/*
+ * The slot up to which a primary must follow its siblings even during a stall. Otherwise the
+ * instances of one dead replica would excuse each other, and time out one after the other.
+ */
+static inline uint64_t
+siblings_slot_owed(const struct member *me, uint64_t frontier, uint64_t executed)
+{
+	return min_u64(frontier, executed + me->config.window);
+}
+
+/*
+ * A batch is executed. If that ends a stall, returns true and takes the stall off the oldest
+ * request's wait. It does so f + 1 times at most, or a primary could leave that request out by
+ * causing stalls.
+ */
+static inline bool
+siblings_on_executed(struct siblings *s, struct requests *q)
+{
+	const struct pool *pool = &q->pool;
+	bool stalled = siblings_have_stalled(s, q->me);
+	if (__builtin_expect(stalled, 0)) {
+		if (pool->first == 0 || pool->cells[pool->first - 1].arrived_ns > s->resumed_ns)
+			s->stalls = 0;
+		if (s->stalls++ <= q->me->config.faults)
+			requests_excuse(q, s->executed_ns);
+		s->resumed_ns = q->me->now_ns;
+	}
+	s->executed_ns = q->me->now_ns;
+	return stalled;
+}
+
+#endif

@@ -60,6 +60,24 @@ far_window_first(const struct client *c, double rate)
 	return size < most ? max_u32((uint32_t)size, c->window_size_max / 2) : most;
 }
 
+/*
+ * The instances of an open loop take turns. With a single stack, those that were the last to
+ * answer a backlog would get all later operations, and wait for the empty batches of the others.
+ */
+static inline void
+idle_push(struct client *c, uint32_t index)
+{
+	if (c->stacks_count == 0) {
+		c->idle[c->idle_count++] = index;
+		return;
+	}
+	uint32_t stack = index % c->stacks_count;
+	c->slots[index].next = c->stack_tops[stack];
+	c->stack_tops[stack] = index + 1;
+	if (c->idle_count++ == 0)
+		c->stack_turn = stack;
+}
+
 int
 client_open(struct client *c, const struct client_config *config)
 {
@@ -97,9 +115,10 @@ client_open(struct client *c, const struct client_config *config)
 	if (c->far)
 		c->window_size = far_window_first(c, config->rate / c->pack);
 	c->patience.retry_ns = shard.protocol->retry_ns;
-	c->idle_count = c->slots_count;
-	for (uint32_t i = 0; i < c->slots_count; i++)
-		c->idle[i] = c->slots_count - 1 - i;
+	if (c->interval_ns > 0 && shard.protocol->instances_count > 1)
+		c->stacks_count = shard.protocol->instances_count;
+	for (uint32_t i = c->slots_count; i > 0; i--)
+		idle_push(c, i - 1);
 	return 0;
 }
 
@@ -206,12 +225,12 @@ window_leave(struct client *c, struct client_slot *slot, uint32_t answer_size)
 	c->answer_size = answer_size;
 }
 
-/* The clients of a closed loop take turns in the window. Otherwise any slot will do. */
+/* The clients of a closed loop take turns in the window. */
 static inline void
 idle_put(struct client *c, uint32_t index)
 {
 	if (!c->paced || c->interval_ns > 0) {
-		c->idle[c->idle_count++] = index;
+		idle_push(c, index);
 		return;
 	}
 	*(c->queue_count++ == 0 ? &c->queue_first : &c->slots[c->queue_last].next) = index;
@@ -222,6 +241,8 @@ idle_put(struct client *c, uint32_t index)
 static inline uint32_t
 idle_next(const struct client *c)
 {
+	if (c->stacks_count > 0)
+		return c->stack_tops[c->stack_turn] - 1;
 	uint32_t stacked = c->idle_count - c->queue_count;
 	return stacked > 0 ? c->idle[stacked - 1] : c->queue_first;
 }
@@ -229,6 +250,12 @@ idle_next(const struct client *c)
 static inline void
 idle_take(struct client *c)
 {
+	if (c->stacks_count > 0) {
+		c->stack_tops[c->stack_turn] = c->slots[idle_next(c)].next;
+		do
+			c->stack_turn = (c->stack_turn + 1) % c->stacks_count;
+		while (c->idle_count > 1 && c->stack_tops[c->stack_turn] == 0);
+	}
 	if (c->idle_count-- > c->queue_count)
 		return;
 	c->queue_first = c->slots[c->queue_first].next;

@@ -52,7 +52,7 @@ struct client_counters {
 struct client_slot {
 	uint64_t started_ns; /* when it could have started */
 	uint32_t size;	     /* its share of the window */
-	uint32_t next;	     /* in the queue of idle slots */
+	uint32_t next;	     /* in the queue or an instance's stack of idle slots */
 	bool loading;	     /* the outstanding operation is an insertion of CLIENT_LOAD */
 	bool half;	     /* its first request is answered, and the next one ends it */
 	bool round;	     /* the client's `round` when it started */
@@ -82,6 +82,10 @@ struct client {
 	uint32_t queue_count;	/* idle slots that wait their turn, and are not on the stack */
 	uint32_t queue_first;
 	uint32_t queue_last;
+	/* An open loop over several instances has a stack of idle slots for each. */
+	uint32_t stacks_count; /* 0 in other loops */
+	uint32_t stack_turn;   /* the stack for the next operation; empty only if all are */
+	uint32_t stack_tops[LIMIT_INSTANCES]; /* a slot's index + 1, or 0 */
 	uint32_t window_count;
 	uint32_t window_size; /* the present limit on `outstanding_size` */
 	uint32_t window_size_max;

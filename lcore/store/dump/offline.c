@@ -541,10 +541,11 @@ finding_tell(const struct finding *f)
 		  "give --data for each surviving directory");
 	uint32_t needed = o.plan.plan.protocol.replicas_count - o.plan.plan.protocol.faults;
 	if ((o.plan.plan.protocol.lanes || (protocol->flags & PROTOCOL_DAG) != 0) &&
-	    ranked.count < needed)
+	    rank_replicas(ranked.logs, ranked.count) < needed)
 		dump_note(
 		    "WARNING: where all replicas propose, one may lack the batches or the order "
-		    "of the last acknowledged writes; only %u directories rule that out",
+		    "of the last acknowledged writes; only the directories of %u replicas "
+		    "rule that out",
 		    needed);
 	if (is_speculative(protocol))
 		dump_note(

@@ -240,6 +240,13 @@ node_disk_ns(const struct sim *sim)
 	return (uint64_t)DISK_NS_MIN << sim_draw(sim, STREAM_DISK + 1, 0) % DISK_DOUBLINGS;
 }
 
+/* --plain --benchmark measures waits for the disk, so a journal drops no more than a real one. */
+static bool
+is_lossless(const struct sim *sim)
+{
+	return sim->config->benchmark && !sim->config->drawn;
+}
+
 /* Its disk, which is made with it, and is as large as what the run may write needs. */
 struct archive_config
 node_archive_config(struct sim_node *node, char *error)
@@ -269,7 +276,8 @@ node_archive_config(struct sim_node *node, char *error)
 	archive.create = create;
 	archive.journal_size = plan_journal_size(p, sim->config->protocol.protocol);
 	archive.block_size = sim_block_size(sim, archive.message_size_max + PLAN_RECORD_HEAD);
-	archive.blocks_count = sim->around.journal_roomy ? PLAN_BLOCKS : DISK_BLOCKS;
+	archive.blocks_count =
+	    sim->around.journal_roomy || is_lossless(sim) ? PLAN_BLOCKS : DISK_BLOCKS;
 	plan_feeds(&archive, sim->config->protocol.protocol, node->pillars_count);
 	/* In a fifth of the runs not before the journal is full. */
 	uint64_t late = sim_draw(sim, STREAM_DISK + 2, 0) % 5;
@@ -623,7 +631,7 @@ node_receive(struct sim_node *node, struct packet *packet)
 		node->wake_ns = at_ns;
 }
 
-/* As in lcore/node/node.c, input waits for the executor or, in swarms only, for a busy disk. */
+/* As in lcore/node/node.c, input waits for the executor or, in some runs, for a busy disk. */
 static bool
 receives(const struct sim_unit *unit)
 {
@@ -631,7 +639,7 @@ receives(const struct sim_unit *unit)
 	if (unit->pillar != NULL)
 		return pillar_open_for_more(unit->pillar);
 	return replica == NULL || replica_takes_more(replica) || replica->shard->config.paced ||
-	       !preset_is_swarm(unit->node->sim->config->preset);
+	       !(preset_is_swarm(unit->node->sim->config->preset) || is_lossless(unit->node->sim));
 }
 
 /*

@@ -23,6 +23,7 @@ BURSTS = (1, 2, 3, 4, 8, 12, 16, 32, 64)
 BUILT_IN = json.loads((ROOT / "perf/testbed/costs.json").read_text(encoding="utf-8"))
 # Every pair of nodes is 10 ms apart, one way.
 UNIFORM = "regions a\nrtt a a 20ms\n"
+US4 = (ROOT / "perf/experiments/us4.txt").read_text(encoding="utf-8")
 UNSIGNED = "--request-auth none --reply-auth none"
 
 
@@ -421,6 +422,26 @@ def chains_skip_dead_leaders(rig: Rig) -> None:
         assert result["max_us"] < 200_000, (mode, result["max_us"])
 
 
+def instances_fail_over_together(rig: Rig) -> None:
+    """The dead replica led several. Each changes its view once, and all after one timeout."""
+    for mode in "pbft", "vr":
+        result = rig.result(f"-m {mode} --instances 15 --checkpoint-interval 64 --adaptive -t 3000 "
+                            "--rate 1000 --warm 0.5 --kill-leader-at 0.1 -d 1.8", costs(), US4)
+        assert result["failed_views"] == 1, (mode, result["failed_views"])
+        assert result["max_us"] < 1700 * result["view_timeout_ms"], (mode, result["max_us"])
+        near(result["throughput"], 1000, 0.05)
+
+
+def instances_realign_after_a_partition(rig: Rig) -> None:
+    """The backlog leaves no instance without clients, and no chain ahead of its siblings."""
+    for mode in "pbft", "hotstuff2":
+        steps = rig.result(f"-m {mode} --instances 15 --node-cores 16 --adaptive --pack 16 "
+                           "--request-auth none -w echo:512/8 -t 30000 --rate 15000 --warm 1 -d 29",
+                           "", US4 + "at 1 partition e1 e5 | *\nat 21 heal\n")["timeline"]
+        before, after = (sum(step["p50_us"] for step in part) for part in (steps[:9], steps[-9:]))
+        assert 0 < after < 1.15 * before, (mode, before, after)
+
+
 def chains_forward_what_a_full_block_leaves(rig: Rig) -> None:
     """Five blocks' worth of requests wait, and none for a whole rotation of 31 views."""
     for mode, f in ("hotstuff2", 10), ("simplex", 10), ("minimmit", 6):
@@ -471,6 +492,7 @@ if __name__ == "__main__":
                   packs_are_executed_once, a_million_operations_are_outstanding,
                   fewer_replicas_reply, batches_hold_32_mib, replicas_share_their_payloads,
                   loads_beyond_the_limits_are_refused, a_replica_holds_a_gibibyte,
-                  huge_batches_name_their_digest,
+                  huge_batches_name_their_digest, instances_fail_over_together,
+                  instances_realign_after_a_partition,
                   every_compared_entry_runs, a_dag_outlasts_slow_and_then_dead_leaders],
                  setting=lambda folder: Rig(build(), folder))

@@ -77,7 +77,7 @@ scripts = {
   'testbed': [[], ['cores_alone_scale_a_replica', 'the_commit_precedes_the_reply',
     'chains_skip_dead_leaders', 'chains_forward_what_a_full_block_leaves',
     'every_compared_entry_runs', 'packs_are_executed_once', 'fewer_replicas_reply',
-    'loads_beyond_the_limits_are_refused']],
+    'loads_beyond_the_limits_are_refused', 'instances_fail_over_together']],
   'tls': [['real_clients'], []],
   'uploads': [[], ['values_match_redis', 'users_are_checked']],
   'users': [['rules_match_redis', 'sessions_match_redis'], rest],

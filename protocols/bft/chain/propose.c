@@ -425,6 +425,10 @@ propose_deadline(const struct chain *r)
 	uint64_t held_ns = has_final_votes(r) ? finality_hold_deadline(r) : 0;
 	if (fill && has_lanes(r))
 		return held_ns;
+	/* On a long path the batcher ignores `lead_ns`, and a lead of whole views would last. */
+	if (r->me.config.round_trip_ns != 0 && r->committed > r->executed + 1 &&
+	    !requests_are_plenty(&r->requests))
+		held_ns = max_u64(held_ns, lead_ns);
 	if (fill)
 		return max_u64(
 		    held_ns, batcher_deadline(&r->requests, max_u64(lead_ns, partial_deadline(r))));

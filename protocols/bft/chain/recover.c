@@ -61,16 +61,16 @@ has_state(struct chain *r, struct outbox *out)
 	return b != NULL && (b->height == r->committed || chain_is_whole(r, b, out));
 }
 
-/* The former life may have been the only correct holder of batches in cuts up to `floor`. */
+/*
+ * The former life may have been the only correct holder of batches in cuts up to `floor`. One of
+ * those can still win against a certified rival, so only a commit ends that duty.
+ */
 static bool
-has_batches(const struct chain *r)
+has_batches(struct chain *r)
 {
-	const struct block *b = tree_find(&r->tree, r->high.head.digest32);
-	for (; b != NULL && b->height > r->delivered; b = tree_parent(&r->tree, b)) {
-		if (b->batch_size > 0 && b->view <= r->floor)
-			return false;
-	}
-	return true;
+	if (r->floor_height == 0 && r->decided.view >= r->floor)
+		r->floor_height = r->decided.height;
+	return r->floor_height != 0 && r->floor_height <= r->delivered;
 }
 
 bool

@@ -296,6 +296,7 @@ struct chain {
 	uint64_t nonce;
 	replica_set recovered_by; /* who has answered, mask */
 	uint64_t floor; /* a former life may have spoken in views up to here; 0: there is none */
+	uint64_t floor_height; /* with lanes: of a committed block of `floor` or later; 0: none */
 	uint64_t resumed_view; /* the first that it had not spoken in when it restarted from disk */
 	uint64_t push_to;      /* somebody recovers, and needs a QC of this view or a later one */
 	uint64_t push_ns;      /* since when */

@@ -52,6 +52,9 @@ status_send(struct chain *r, struct outbox *out)
 	if (floor == 0 && r->still_ticks >= STUCK_TICKS &&
 	    r->checkpoints.former >= r->checkpoints.stable_seen.seq + r->interval)
 		floor = r->view;
+	/* With lanes it needs a commit, too: see has_batches(). */
+	if (floor == 0 && has_lanes(r) && r->decided.view < r->floor)
+		floor = r->view;
 	uint64_t delivered = has_siblings(r) ? r->delivered : 0;
 	struct draft draft = {
 	    .type = CHAIN_STATUS,

@@ -36,7 +36,29 @@ recovery_waits_for_a_stable_checkpoint(void)
 	CU_ASSERT_FALSE(r->silent);
 }
 
+/* Until then a rival with a cut that the former life vouched for may win. The peers are idle. */
+static void
+recovery_with_lanes_waits_for_a_commit(void)
+{
+	rig_open(1, false);
+	rig.config.lanes = true;
+	rig.config.request_proof = PROOF_NONE;
+	rig.config.checkpoint_interval = 32;
+	for (uint16_t i = 0; i < rig.config.replicas_count; i++)
+		rig_start(i, false);
+	for (uint16_t i = 0; i < rig.config.replicas_count; i++) {
+		rig_start(i, true);
+		const struct chain *r = replica(i);
+		for (uint32_t ticks = 0; r->silent; ticks++) {
+			CU_ASSERT_FATAL(ticks < WAIT_TICKS);
+			rig_wait(1);
+		}
+		CU_ASSERT(r->decided.view >= r->floor && r->delivered == r->decided.height);
+	}
+}
+
 static const struct unit_story stories[] = {
+    {"recovery with lanes waits for a commit", recovery_with_lanes_waits_for_a_commit},
     {"recovery waits for a stable checkpoint", recovery_waits_for_a_stable_checkpoint},
 };
 

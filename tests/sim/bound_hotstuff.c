@@ -110,7 +110,14 @@ guarantors_of(struct sim *sim, const struct chain *r)
 static void
 rivals_judge(struct sim_node *node, const struct chain *r)
 {
-	uint64_t decided = r->decided.view;
+	const struct qc_head *first = &r->deciding.head; /* of the chain; it may be a filler */
+	for (uint32_t i = 1; i < r->rules->commit_chain; i++) {
+		const struct block *b = tree_find(&r->tree, first->digest32);
+		if (b == NULL)
+			return;
+		first = &b->justify;
+	}
+	uint64_t decided = first->view;
 	for (uint64_t view = decided + 1; view < min_u64(r->view, decided + CHAIN_VIEWS_KEPT);
 	     view++) {
 		uint64_t parent = *certifiable_on(&node->sim->oracle, r->me.config.instance, view);

@@ -11,6 +11,15 @@ commits_of_peers(const struct autobahn *r)
 	return COLUMN_OF(r->peers, committed, r->me.config.replicas_count);
 }
 
+/* Others still hear such a replica, and would give its views their longest timeout. */
+static bool
+is_deaf(const struct autobahn *r)
+{
+	replica_set heard = column_at_least(COLUMN_OF(r->peers, tick, r->me.config.replicas_count),
+	    r->tick - min_u64(r->tick, 2ULL * LANES_TICKS));
+	return set_count(heard | replica_bit(r->me.config.self)) < r->me.quorum;
+}
+
 static void
 status_send(struct autobahn *r, struct outbox *out)
 {
@@ -18,7 +27,7 @@ status_send(struct autobahn *r, struct outbox *out)
 	    .stable = r->checkpoints.stable,
 	    .nonce = r->recovering ? r->nonce : 0,
 	    .floor = r->floor,
-	    .resigns = r->me.now_ns < r->resigned_ns};
+	    .resigns = r->me.now_ns < r->resigned_ns || is_deaf(r)};
 	const struct draft draft = {.type = AUTOBAHN_STATUS,
 	    .flags = SEND_FREE,
 	    .body_size = sizeof(status),
@@ -58,6 +67,7 @@ autobahn_on_status(struct autobahn *r, const struct message *m, struct outbox *o
 	struct autobahn_peer *peer = &r->peers[m->header->sender];
 	replica_set from = replica_bit(m->header->sender);
 	bool present = status->nonce == 0 && status->resigns == 0;
+	peer->tick = r->tick;
 	if (question_is_newest(&peer->newest, m->header->seq) && !present)
 		r->absent |= from;
 	if (present) {

@@ -102,6 +102,7 @@ init(void *self, const struct protocol_config *config)
 	checkpoints_init(
 	    &r->checkpoints, &r->me, r, (struct checkpoints_hooks){reach_of, on_stable, NULL});
 	heartbeat_init(&r->heartbeat, &r->me, AUTOBAHN_HEARTBEAT);
+	r->heartbeat.untimed = true;
 	fetch_init(&r->fetcher, &r->me, FETCH_ANSWERS);
 	r->decided_count = decided_count(config);
 	r->lanes.paused = r->recovering = config->restarted && RULE(AUTOBAHN_AMNESIA);

@@ -266,7 +266,7 @@ heartbeat_tick(struct heartbeat *h, const struct heartbeat_status *status, struc
 	h->alive &= heard;
 	h->slow &= heard;
 	bool writes = me->config.durable && status->progressed;
-	bool stale = me->config.durable && sample_is_stale(h, status->backoff);
+	bool stale = me->config.durable && !h->untimed && sample_is_stale(h, status->backoff);
 	if (overdue || stale ||
 	    (writes && (disk_is_doubtful(h) || ++h->ticks % TICKS_PER_PROBE == 0)))
 		disk_probe(h, out);

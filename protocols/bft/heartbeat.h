@@ -23,6 +23,7 @@ enum { HEARTBEAT_BACKOFF_FREE = 1 }; /* doublings that a view gets without heart
 struct heartbeat {
 	const struct member *me;
 	uint8_t type;	     /* of the message in this protocol */
+	bool untimed;	     /* set by a protocol none of whose waits depend on disk samples */
 	uint32_t slow_count; /* consecutive samples in which the own disk was the slow one */
 	replica_set heard;   /* mask: other replicas that were recently heard */
 	replica_set alive;   /* mask: replicas that were recently heard, and can take part */

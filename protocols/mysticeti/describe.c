@@ -22,7 +22,8 @@ static const struct protocol_rule rules[] = {
     MUTANT(MYSTICETI_CLAIMS_EARLY, "--search"),
     MUTANT(MYSTICETI_FETCHES_UNSTABLE, "--search"),
     MUTANT(MYSTICETI_REPLAY_CLAIMS, "--search"),
-    MUTANT(MYSTICETI_OVERTAKEN_HURRIES, "--search"),
+    MUTANT(MYSTICETI_WAITS_BEHIND, "--search"),
+    MUTANT(MYSTICETI_CITES_FIRST_TWIN, "--search"),
     {0},
 };
 

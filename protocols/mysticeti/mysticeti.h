@@ -70,24 +70,25 @@ static_assert(sizeof(struct mysticeti_vote) == 48, "no padding");
 enum mysticeti_mutant {
 	MYSTICETI_JUMPS_FREELY = BFT_MUTANTS_COUNT, /* a laggard omits undecided rounds */
 	MYSTICETI_COUNTS_BLOCKS,		    /* an author's twins count separately */
-	MYSTICETI_VOTES_BOTH,	     /* citing a leader is a vote for its twin, too */
-	MYSTICETI_ANCHOR_EARLY,	     /* an anchor may be two rounds later */
-	MYSTICETI_ANCHOR_PASSED,     /* an undecided anchor is passed over */
-	MYSTICETI_ONE_CERTIFICATE,   /* one certificate commits directly */
-	MYSTICETI_ORPHAN_ACCEPTED,   /* a block is accepted without its ancestors */
-	MYSTICETI_ARRIVAL_ORDER,     /* of twins in a history, the first to arrive is delivered */
-	MYSTICETI_SIGNS_AGAIN,	     /* a replica without memory proposes at once */
-	MYSTICETI_LOCAL_HORIZON,     /* the horizon follows the highest round seen */
-	MYSTICETI_CURSOR_LOST,	     /* a checkpoint does not say which blocks were delivered */
-	MYSTICETI_TWINS_FREE,	     /* twins are kept although nobody cites them */
-	MYSTICETI_WAITS_IDLY,	     /* awaited blocks are not fetched */
-	MYSTICETI_CITED_SUFFICES,    /* a block is accepted if any other author cites it */
-	MYSTICETI_READY_ALONE,	     /* f + 1 ready replicas do not make another one ready */
-	MYSTICETI_CLAIMS_TWICE,	     /* an allowance holds twins */
-	MYSTICETI_CLAIMS_EARLY,	     /* a claim counts before the commits that made room for it */
-	MYSTICETI_FETCHES_UNSTABLE,  /* a state is fetched on f + 1 votes */
-	MYSTICETI_REPLAY_CLAIMS,     /* replay claims a block that was only echoed */
-	MYSTICETI_OVERTAKEN_HURRIES, /* a replica that was overtaken never waits for votes */
+	MYSTICETI_VOTES_BOTH,	    /* citing a leader is a vote for its twin, too */
+	MYSTICETI_ANCHOR_EARLY,	    /* an anchor may be two rounds later */
+	MYSTICETI_ANCHOR_PASSED,    /* an undecided anchor is passed over */
+	MYSTICETI_ONE_CERTIFICATE,  /* one certificate commits directly */
+	MYSTICETI_ORPHAN_ACCEPTED,  /* a block is accepted without its ancestors */
+	MYSTICETI_ARRIVAL_ORDER,    /* of twins in a history, the first to arrive is delivered */
+	MYSTICETI_SIGNS_AGAIN,	    /* a replica without memory proposes at once */
+	MYSTICETI_LOCAL_HORIZON,    /* the horizon follows the highest round seen */
+	MYSTICETI_CURSOR_LOST,	    /* a checkpoint does not say which blocks were delivered */
+	MYSTICETI_TWINS_FREE,	    /* twins are kept although nobody cites them */
+	MYSTICETI_WAITS_IDLY,	    /* awaited blocks are not fetched */
+	MYSTICETI_CITED_SUFFICES,   /* a block is accepted if any other author cites it */
+	MYSTICETI_READY_ALONE,	    /* f + 1 ready replicas do not make another one ready */
+	MYSTICETI_CLAIMS_TWICE,	    /* an allowance holds twins */
+	MYSTICETI_CLAIMS_EARLY,	    /* a claim counts before the commits that made room for it */
+	MYSTICETI_FETCHES_UNSTABLE, /* a state is fetched on f + 1 votes */
+	MYSTICETI_REPLAY_CLAIMS,    /* replay claims a block that was only echoed */
+	MYSTICETI_WAITS_BEHIND,	    /* f + 1 authors in the next round do not end a wait */
+	MYSTICETI_CITES_FIRST_TWIN, /* of twins, the first is cited even if only another votes */
 };
 
 extern const struct machine mysticeti_replica;

@@ -33,18 +33,15 @@ has_work(const struct mysticeti *r)
 }
 
 /*
- * A replica that was overtaken holds all that a correct peer has waited for. But of twins it may
- * cite another one, which is no vote.
+ * One of f + 1 authors in the next round is correct, so all that it has waited for is here. This
+ * keeps correct replicas in step: see "Progress" in docs/protocols/mysticeti-memory.md.
  */
 static bool
-has_what_peers_cite(const struct dag *d, uint64_t round)
+is_overtaken(const struct dag *d, uint64_t round)
 {
-	for (uint16_t i = 0; d->top > round && i < d->n && RULE(MYSTICETI_OVERTAKEN_HURRIES); i++) {
-		const struct dag_block *b = dag_first(d, round, i);
-		if (b != NULL && dag_twin(b) != NULL)
-			return false;
-	}
-	return d->top > round;
+	return d->top > round ||
+	       (d->high > round && dag_authors(d, round + 1) > d->me->config.faults &&
+		   RULE(MYSTICETI_WAITS_BEHIND));
 }
 
 /* The wait doubles up to a view timeout while nothing commits. dag.h has the stages. */
@@ -56,7 +53,7 @@ wait_ns(const struct mysticeti *r, uint64_t round)
 	bool expected[BFT_REPLICAS_MAX];
 	uint64_t late = round - min_u64(round, committed_round(r) + USUAL_ROUNDS);
 	uint64_t doublings = min_u64(late, WAIT_DOUBLINGS);
-	if (has_what_peers_cite(d, round))
+	if (is_overtaken(d, round))
 		return 0;
 	bool hasty = late <= dag_rounds_hasty(config);
 	doublings += (late - min_u64(late, dag_rounds_timed(config))) / 4;
@@ -122,6 +119,23 @@ mysticeti_propose_deadline(const struct mysticeti *r)
 	    r->own.urged ? 0 : batcher_deadline(&r->requests, 0), r->own.since_ns + r->own.wait_ns);
 }
 
+/* Of twins, one that votes for the first leader. A block then certifies it whenever a peer's can.
+ */
+static const struct dag_block *
+parent_choose(const struct dag *d, uint64_t round, uint16_t author)
+{
+	const struct protocol_config *config = &d->me->config;
+	const struct dag_block *first = dag_first(d, round, author);
+	if (first == NULL || dag_twin(first) == NULL || !RULE(MYSTICETI_CITES_FIRST_TWIN))
+		return first;
+	uint16_t leader = mysticeti_leader(config, (round - 1) * mysticeti_leaders(config));
+	for (const struct dag_block *b = first; b != NULL; b = dag_twin(b)) {
+		if (dag_cited(d, b, leader).round == round - 1)
+			return b;
+	}
+	return first;
+}
+
 /*
  * Each author's latest block is cited, so that one that came late is delivered, too. Peers may have
  * to fetch a very late one, which should not hold up every round.
@@ -140,7 +154,7 @@ head_write(const struct mysticeti *r, uint8_t *body, uint64_t round)
 		/* A two-round rule may have settled a parent that the quorum needs. */
 		uint64_t floor = min_u64(settled_round(r, author), round - min_u64(round, 2));
 		for (; at > floor && round - at <= UINT8_MAX; at--) {
-			const struct dag_block *b = dag_first(d, at, author);
+			const struct dag_block *b = parent_choose(d, at, author);
 			if (b == NULL)
 				continue;
 			memcpy(body + mysticeti_digest_at(author), b->message->digest, 32);

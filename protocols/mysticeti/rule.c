@@ -162,7 +162,7 @@ rule_next(struct dag *d, uint64_t slot)
 
 /*
  * The next block should vote for this round's leaders, and certify those of the round before. Only
- * an author's first block will be cited, so a vote in its twin does not count.
+ * one block of an author will be cited, so votes in later twins are not relied on.
  */
 bool
 rule_awaits(const struct dag *d, uint64_t round, const bool *expected)

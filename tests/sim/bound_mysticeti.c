@@ -11,7 +11,7 @@
 #include "protocols/mysticeti/replica.h"
 
 enum { BLOCKS_PER_BURST = 4, WAVE = 3 };
-enum mark { MARK_SLOT, MARK_STABLE, MARK_PROPOSED, MARK_TIMEOUTS };
+enum mark { MARK_SLOT, MARK_STABLE, MARK_PLANNED, MARK_VOTERS };
 
 /* Others can accept a block if a correct replica claims it, or if f + 1 are ready. */
 static void
@@ -190,46 +190,50 @@ progress_judge(struct sim_node *node, const struct mysticeti *r)
 		    node->index, r->checkpoints.fetching);
 }
 
-/* In this burst, and not because a wait ran out. */
-static bool
-has_proposed_unhurried(struct sim_node *node, const struct mysticeti *r)
+/* The authors in `round` that vote for the first leader: in any block, or in one that `body` cites.
+ */
+static replica_set
+voters_of(const struct dag *d, uint64_t round, const uint8_t *body)
 {
-	uint64_t *seen =
-	    votes_word(&node->sim->oracle.votes, about(0, ABOUT_MARK, node->index, MARK_TIMEOUTS));
-	bool timed_out = *seen != r->figures.timeouts;
-	*seen = r->figures.timeouts;
-	return mark_raise(node->sim, MARK_PROPOSED, node->index, r->own.round) < r->own.round &&
-	       r->own.draft_size != 0 && !timed_out;
+	const struct protocol_config *config = &d->me->config;
+	uint16_t leader = mysticeti_leader(config, (round - 1) * mysticeti_leaders(config));
+	replica_set set = 0;
+	for (uint16_t i = 0; i < d->n; i++) {
+		for (const struct dag_block *b = dag_first(d, round, i); b != NULL;
+		     b = dag_twin(b)) {
+			if (dag_cited(d, b, leader).round == round - 1 &&
+			    (body == NULL ||
+				digest_equal(body + mysticeti_digest_at(i), b->message->digest)))
+				set |= replica_bit(i);
+		}
+	}
+	return set;
 }
 
-/*
- * A leader may need a certificate by each correct replica. One may forgo it only if a peer with no
- * more votes has done so, and twins hide that.
- */
+/* The two premises of "Progress" in docs/protocols/mysticeti-memory.md. */
 static void
-wait_judge(struct sim_node *node, const struct mysticeti *r)
+pace_judge(struct sim_node *node, const struct mysticeti *r)
 {
+	struct sim *sim = node->sim;
 	const struct dag *d = &r->dag;
-	uint64_t round = r->own.round - 1;
-	uint16_t author =
-	    mysticeti_leader(&r->me.config, (round - 1) * mysticeti_leaders(&r->me.config));
-	const struct dag_block *leader = dag_first(d, round - 1, author);
-	bool twins = false;
-	replica_set cited = 0;
-	replica_set due = 0;
-	for (uint16_t i = 0; leader != NULL && i < d->n; i++) {
-		const struct dag_block *b = dag_first(d, round, i);
-		if (b == NULL && i != node->identity && d->authors[i].latest + WAVE >= round &&
-		    r->peers[i].tardy_until <= round && !dag_suspects(d, i))
-			due |= replica_bit(i);
-		cited |= b != NULL && dag_parent(d, b, author) == leader ? replica_bit(i) : 0;
-		twins |= b != NULL && dag_twin(b) != NULL;
-	}
-	if ((twins || d->top <= round) && set_count(cited) < r->me.quorum &&
-	    set_count(cited | due) >= r->me.quorum)
-		sim_fail(node->sim,
-		    "rounds: replica %u does not wait for a certificate in round %" PRIu64,
+	if (r->own.wait_ns != 0 && !r->own.outdated &&
+	    dag_authors(d, r->own.next) > sim->options.faults)
+		sim_fail(sim,
+		    "rounds: replica %u waits, though a correct peer has signed round %" PRIu64,
+		    node->index, r->own.next);
+	/* A draft is held to the votes that were here after the burst before. */
+	uint64_t *word =
+	    votes_word(&sim->oracle.votes, about(0, ABOUT_MARK, node->index, MARK_PLANNED));
+	bool drafted = *word == r->own.round && r->own.draft_size != 0 &&
+		       r->own.round > committed_round(r) + 1;
+	*word = r->own.draft_size == 0 && r->own.round >= 2 ? r->own.round + 1 : 0;
+	word = votes_word(&sim->oracle.votes, about(0, ABOUT_MARK, node->index, MARK_VOTERS));
+	if (drafted && (*word & ~voters_of(d, r->own.round - 1, r->own.draft)) != 0)
+		sim_fail(sim,
+		    "rounds: replica %u leaves out a vote in round %" PRIu64
+		    ", which a certificate may need",
 		    node->index, r->own.round);
+	*word = d->twins > 0 && r->own.round >= 2 ? set_lower(voters_of(d, r->own.round, NULL)) : 0;
 }
 
 static void
@@ -239,8 +243,7 @@ lemmas_judge(struct sim_node *node, const struct mysticeti *r)
 	uint64_t word = random_mix(node->sim->now_ns);
 	commits_judge(node, r);
 	progress_judge(node, r);
-	if (has_proposed_unhurried(node, r) && r->own.round >= WAVE && rule_first_needed(1) == WAVE)
-		wait_judge(node, r);
+	pace_judge(node, r);
 	if (d->pending_count > 0)
 		contested_judge(node, d->pending[word % d->pending_count]);
 	for (uint32_t i = 0; i < min_u32(BLOCKS_PER_BURST, d->blocks_count); i++)

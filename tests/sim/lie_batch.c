@@ -144,7 +144,8 @@ lie_batch(const struct sim *sim, struct lie_body *body, const struct packet *oth
 	    mixture_read(
 		&old, scope, m.body + lie_batch_at(sim, &m), m.body_size - lie_batch_at(sim, &m)))
 		mixture_add(&made, old.list[(word >> 16) % old.count]);
-	uint64_t time_us = time_lie(batch_time(body->bytes, body->size), word >> 40);
+	uint64_t time_us = time_lie(batch_time(body->bytes, body->size),
+	    sim->config->search && lie == BATCH_FORGED ? 0 : word >> 40);
 	bool striped = outline_is_striped(body->bytes, body->size);
 	bool outlined = outline_applies(body->bytes, body->size);
 	body->size = mixture_write(&made, time_us, body->bytes, body->room);

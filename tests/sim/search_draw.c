@@ -150,6 +150,8 @@ search_configure(const struct sim_config *given)
 		o->replicas += random_below(&r, 10) == 0;
 	if (cheap && !enumerates)
 		variants_draw(given, o, &r);
+	/* Then every batch has an outline, whose bodies liars can change. */
+	config.timed |= lies && config.benchmark && PICK(&r, 0, 1, 1);
 	if (given->drive != NULL)
 		config.drive = given->drive;
 	return &config;
@@ -430,16 +432,18 @@ static void
 ghosts_move(struct drawer *d)
 {
 	uint64_t late_ns = (1 + below(d, 12)) * d->timeout_ns;
-	step_now(d, 2);
+	replica_set late = chance(d, 50) ? d->all : one_of(d, d->replicas);
+	wait_for(d, CUE_RECOVERED);
 	add(d,
-	    (struct fault){.kind = FAULT_SLOW, .from = d->victim, .to = d->all, .amount = late_ns});
+	    (struct fault){.kind = FAULT_SLOW, .from = d->victim, .to = late, .amount = late_ns});
+	add(d, (struct fault){.kind = FAULT_ONE_WAY, .from = d->victim, .to = d->all & ~late});
 	for (uint32_t i = 0; i < 2; i++) {
 		if (i > 0 || chance(d, 70))
 			cut_add(d, CUT_AMNESIA, d->victim);
-		wait_for(d, CUE_TIME);
-		d->schedule->list[d->schedule->count - 1].lag_ns += i * late_ns;
 		step_now(d, 1);
+		d->step.lag_ns = span(d, 4 * d->timeout_ns) + i * late_ns;
 	}
+	add(d, (struct fault){.kind = FAULT_LOAD});
 }
 
 /* The power fails while replicas differ in what they know. */

@@ -304,26 +304,29 @@ only_stable_states_are_fetched(void)
 	CU_ASSERT_EQUAL(checkpoints_voted(&r->checkpoints), r->me.config.checkpoint_interval);
 }
 
-/* Peers have certified b1 with n2. This replica would cite g2, so it needs the vote of e. */
+/* Peers certify b1 with n2. This replica has got its twin g2 first, and e stays silent. */
 static bool
-last_vote_is_awaited(void)
+peers_are_followed(void)
 {
 	start((struct rig){.way = EVENT_REMEMBERED});
 	round_give(1, "a b c d e f g");
 	round_give(2, "a:abcde b:abcde c:abcde d:abcde f:acdef g:acdef n:abcde");
-	round_give(3, "b:abcdn c:abcdn d:abcdn f:abcdn g:abcdn");
 	rig.way = EVENT_MESSAGE;
+	round_give(3, "b:abcdn c:abcdn");
 	timers_run();
-	bool waited = r->dag.top == 3 && r->own.round == 2;
-	round_give(2, "e:abcde");
+	bool waited = r->own.round == 2;
+	round_give(3, "d:abcdn");
 	timers_run();
-	return waited && r->own.round > 2;
+	const struct dag_block *own = block_of('a', 3);
+	return waited && own != NULL &&
+	       dag_parent(&r->dag, own, author_of('g')) == block_of('n', 2);
 }
 
 static void
 an_overtaken_replica_still_certifies(void)
 {
-	mutant_fails(last_vote_is_awaited, MYSTICETI_OVERTAKEN_HURRIES);
+	mutant_fails(peers_are_followed, MYSTICETI_WAITS_BEHIND);
+	mutant_fails(peers_are_followed, MYSTICETI_CITES_FIRST_TWIN);
 }
 
 static const struct unit_story stories[] = {

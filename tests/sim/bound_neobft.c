@@ -26,7 +26,11 @@ follow_neobft(struct sim_node *node)
 		*votes_word(&o->votes, about(0, ABOUT_BEGUN, node->index + 1u, rank)) =
 		    r->start.seq;
 	}
-	for (uint64_t rank = 1; r->retrace != 0 && rank < r->start.rank; rank++) {
+	/* Retracing may end within this burst, or even before the first. */
+	uint64_t *settled = votes_word(&o->votes, about(0, ABOUT_LIFE, node->index, 0));
+	bool retraces = r->retrace != 0 || *settled != r->nonce;
+	*settled = r->retrace != 0 ? 0 : r->nonce;
+	for (uint64_t rank = 1; retraces && rank < r->start.rank; rank++) {
 		uint64_t end =
 		    *votes_word(&o->votes, about(0, ABOUT_BEGUN, node->index + 1u, rank));
 		oracle_positions_void(

@@ -22,9 +22,19 @@ entry_hash(const struct oracle *o, const uint8_t *batch, uint32_t size)
 }
 
 void
+bound_fetch(struct oracle *o, uint16_t node, const struct message_header *h)
+{
+	const struct word_note *note = (const void *)h->digest;
+	uint64_t *said = &o->replicas[node].said_view[h->instance];
+	if (h->type == VR_FETCH && note->last != 0 && note->ask == 0 &&
+	    node == bft_primary(&o->sim->plan.protocol, h->instance, h->view))
+		*said = max_u64(*said, h->view);
+}
+
+void
 bound_sequenced(struct oracle *o, uint16_t node, const struct message *m)
 {
-	(void)m;
+	bound_fetch(o, node, m->header);
 	/* A lone replica commits before its disk has the entry: see oracle_synced(). */
 	if (node >= o->sim->replicas_count || o->executes_early)
 		return;

@@ -54,6 +54,7 @@ bound_vr(struct oracle *o, uint16_t node, const struct message *m)
 	struct prepare_head head;
 	if (!preset_is_swarm(o->sim->config->preset))
 		return;
+	bound_fetch(o, node, h);
 	bool leads = node == bft_primary(&o->sim->plan.protocol, h->instance, h->view);
 	if (h->type == VR_PREPARE_OK && !leads) {
 		acknowledgement_note(o, h);

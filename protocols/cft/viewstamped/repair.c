@@ -41,8 +41,14 @@ fetch_say(struct vr *r, struct progress_range range, replica_set to, struct outb
 	r->figures.fetches++;
 	to &= member_others(&r->me);
 	vr_say(r, to, &word, out);
+	/*
+	 * A new primary fetches entries only once its view is on disk. After a crash it could
+	 * otherwise choose another log for the same view, and take late answers for entries of that
+	 * one.
+	 */
+	bool chooses = range.end != 0 && !r->active && vr_leads(r);
 	/* A state that is on its way may be gone, and all else waits until one is on disk. */
-	if (to != 0)
+	if (to != 0 && !chooses)
 		out->sends[out->sends_count - 1].flags |= SEND_FREE;
 }
 

@@ -606,7 +606,7 @@ habits_draw(struct drawer *d)
 	    steps_move, turns_move, turns_move, turns_move, turns_move, minority_move,
 	    minority_move, swarm_uneven_draw, swarm_strains_draw, twins_move, restarts_move,
 	    restarts_move, restarts_move, work_move, ghosts_move, ghosts_move, laggard_move,
-	    laggard_move, laggard_move, siege_move};
+	    laggard_move, laggard_move, siege_move, siege_move};
 	const struct fault_model *m = d->model;
 	uint32_t proposals = sim_type_mask(m->leader_type) | FAULT_ORDERED;
 	uint32_t votes = sim_type_mask(d->sim->config->protocol.known->vote_type);

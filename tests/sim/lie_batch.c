@@ -133,9 +133,12 @@ lie_batch(const struct sim *sim, struct lie_body *body, const struct packet *oth
 	struct message m;
 	if (!mixture_read(&now, scope, body->bytes, body->size))
 		return false;
-	/* Batches of a search are so small that most of the other lies would just empty them. */
-	if (sim->config->search && lie == BATCH_WITHOUT_CLIENT)
-		lie = BATCH_FORGED;
+	/* Only a body changes, so that the outline stays the same. */
+	if (sim->config->search && (lie == BATCH_WITHOUT_CLIENT || lie == BATCH_FORGED) &&
+	    now.list[0]->size > sizeof(*now.list[0])) {
+		body->bytes[(const uint8_t *)(now.list[0] + 1) - body->bytes] ^= 1;
+		return true;
+	}
 	uint32_t which = (uint32_t)((word >> 8) % now.count);
 	mixture_make(&made, &now, lie, which);
 	if (lie == BATCH_STALE && other != NULL &&
@@ -144,8 +147,7 @@ lie_batch(const struct sim *sim, struct lie_body *body, const struct packet *oth
 	    mixture_read(
 		&old, scope, m.body + lie_batch_at(sim, &m), m.body_size - lie_batch_at(sim, &m)))
 		mixture_add(&made, old.list[(word >> 16) % old.count]);
-	uint64_t time_us = time_lie(batch_time(body->bytes, body->size),
-	    sim->config->search && lie == BATCH_FORGED ? 0 : word >> 40);
+	uint64_t time_us = time_lie(batch_time(body->bytes, body->size), word >> 40);
 	bool striped = outline_is_striped(body->bytes, body->size);
 	bool outlined = outline_applies(body->bytes, body->size);
 	body->size = mixture_write(&made, time_us, body->bytes, body->room);

@@ -53,6 +53,16 @@ life_note(struct lives *l, const struct life_entry *entry, uint64_t patience_ns)
 		of->met = of->told;
 }
 
+/* An idle replica that has left its view alone may stay between views for good. */
+uint64_t
+lives_patience_ns(
+    const struct member *me, const struct backoff *backoff, bool active, uint32_t waiting)
+{
+	bool works = (active && backoff->progress > 0) || waiting == 0;
+	return me->config.replicas_count *
+	       (works ? me->config.view_timeout_ns : backoff_timeout_ns(backoff, me));
+}
+
 /* ---- the own life ---------------------------------------------------------- */
 
 /* The clock is only a hint: that it usually grows saves a round trip. */

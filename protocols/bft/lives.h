@@ -106,14 +106,8 @@ lives_may_answer(const struct lives *l, uint16_t replica, uint64_t life, bool ad
  * has executed something, or that no request waits for, is not being spoiled: there the doublings
  * of an earlier outage do not count.
  */
-static inline uint64_t
-lives_patience_ns(
-    const struct member *me, const struct backoff *backoff, bool active, uint32_t waiting)
-{
-	bool works = active && (backoff->progress > 0 || waiting == 0);
-	return me->config.replicas_count *
-	       (works ? me->config.view_timeout_ns : backoff_timeout_ns(backoff, me));
-}
+uint64_t lives_patience_ns(
+    const struct member *me, const struct backoff *backoff, bool active, uint32_t waiting);
 
 /* The own life as STATUS and LIFE tell it. */
 static inline uint64_t

@@ -40,6 +40,20 @@ view_leave(uint16_t index)
 	rig_deliver();
 }
 
+static void
+memory_lose_twice(void)
+{
+	rig.nodes[VICTIM].deaf = set_below(COUNT);
+	rig_start(VICTIM, true);
+	rig_wait(TIMEOUT_TICKS);
+	CU_ASSERT_EQUAL_FATAL(replica(0)->lives.of[VICTIM].met, replica(VICTIM)->lives.own);
+	rig.nodes[VICTIM].deaf = 0;
+	rig_start(VICTIM, true);
+	rig_wait(COUNT * TIMEOUT_TICKS + SERVICE_TICKS);
+	bool recovered = !replica(VICTIM)->silent;
+	CU_ASSERT(recovered);
+}
+
 /* Two checkpoints become stable between the first two VIEW-CHANGEs and the third. */
 static void
 view_undecidable(void)
@@ -70,20 +84,23 @@ idle_after_outage(void)
 {
 	rig_open(1, false);
 	outage_end();
-	rig.nodes[VICTIM].deaf = set_below(COUNT);
-	rig_start(VICTIM, true);
-	rig_wait(TIMEOUT_TICKS);
-	CU_ASSERT_EQUAL_FATAL(replica(0)->lives.of[VICTIM].met, replica(VICTIM)->lives.own);
-	rig.nodes[VICTIM].deaf = 0;
-	rig_start(VICTIM, true);
-	rig_wait(COUNT * TIMEOUT_TICKS + SERVICE_TICKS);
-	bool recovered = !replica(VICTIM)->silent;
-	CU_ASSERT(recovered);
+	memory_lose_twice();
+}
+
+static void
+idle_between_views(void)
+{
+	rig_open(1, false);
+	outage_end();
+	view_leave(LATE);
+	replica(LATE + 1)->backoff.doublings = replica(0)->backoff.doublings = 0;
+	memory_lose_twice();
 }
 
 static const struct unit_story stories[] = {
     {"pbft_view_undecidable", view_undecidable},
     {"pbft_idle_after_outage", idle_after_outage},
+    {"pbft_idle_between_views", idle_between_views},
 };
 
 UNIT_MAIN("PBFT regressions", stories)

@@ -28,8 +28,11 @@ def modelled(mode: str, *options: object) -> Any:
 
 def as_if_told(_: Path) -> None:
     for mode in modes_with():
-        told, measured = modelled(mode, "--round-trip", TRIP_MS), modelled(mode)
+        # A closed loop may by chance fall into step with the leaders' turns, and save a delay.
+        load = ("-t", 64, "--rate", 9) if mode == "autobahn" else ()
+        told, measured = modelled(mode, "--round-trip", TRIP_MS, *load), modelled(mode, *load)
         assert measured["throughput"] >= 0.9 * told["throughput"], mode
+        assert 0.9 * measured["mean_us"] <= told["mean_us"], mode
         assert measured["view_changes"] <= told["view_changes"] + EARLY_VIEWS, mode
         if mode.startswith("unreplicated"):
             continue

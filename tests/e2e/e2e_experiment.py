@@ -139,7 +139,7 @@ def warns(_, name="oskr-testbed"):
 
 def busy_clients(_):
     """One client node handles the replies of seven replicas."""
-    words = "-m pbft -f 2 --adaptive -t 2000 --warm 0.01 -d 0.01 --client-nodes "
+    words = "-m pbft -f 2 --adaptive -t 2000 --warm 0.01 -d 0.01 --no-coalescing --client-nodes "
     need("clients" in warnings_of("oskr-testbed", words + "1")[0], "no warning")
     need("clients" not in warnings_of("oskr-testbed", words + "8")[0], "a warning with 8 nodes")
 

@@ -126,7 +126,7 @@ private_executor_open(struct executor *executor, const struct peer_layout *layou
 		.reply_size = layout->reply_size,
 		.hash_seed = layout->hash_seed,
 		.client_slots = layout->client_slots},
-	    .sessions = {layout->slots_count, layout->ring_size, layout->cell_size},
+	    .sessions = {layout->slots_count, layout->ring_size, layout->cell_size, false},
 	    .result_size_max = layout->result_size_max,
 	    .size_max = STATE_SIZE_ANY,
 	};

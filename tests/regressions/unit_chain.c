@@ -238,12 +238,28 @@ log_fed_slowly(void)
 	CU_ASSERT(fetched);
 }
 
+static void
+late_final_vote(void)
+{
+	outage_end(10, false);
+	struct chain *r = replica(LEADER);
+	r->high.head.view = CHAIN_FINAL_VIEWS;
+	r->finality.slow_from = r->view = r->high.head.view + 1;
+	r->finality.slow_until = r->view + CHAIN_FINAL_VIEWS;
+	bool brief = finality_hold_deadline(r) - r->timer_ns <= rig.config.view_timeout_ns;
+	CU_ASSERT(brief);
+	r->finality.slow_from -= BACKOFF_DOUBLINGS_MAX;
+	CU_ASSERT_EQUAL(
+	    finality_hold_deadline(r) - r->timer_ns, backoff_timeout_ns(&r->backoff, &r->me) / 2);
+}
+
 static const struct unit_story stories[] = {
     {"hotstuff_liar_after_outage", liar_after_outage},
     {"hotstuff_own_proposal_lost", own_proposal_lost},
     {"chain_disk_remeasured", disk_remeasured},
     {"chain_disk_recovers_late", disk_recovers_late},
     {"hang_is_not_advertised", hang_is_not_advertised},
+    {"chain_late_final_vote", late_final_vote},
     {"log_fed_slowly", log_fed_slowly},
     {"hotstuff_tight_timeout", tight_timeout},
     {"hotstuff_proposal_refused", proposal_refused},

@@ -59,6 +59,7 @@ is_long_past(const struct chain *r, uint64_t view)
 /*
  * Views can advance without a replica that finality needs. If they outran it by more than the
  * tallies hold, nothing would ever be final. So they take half their time while it lags.
+ * That grows view by view, or one late vote after an outage would cost half the longest timeout.
  */
 uint64_t
 finality_hold_deadline(const struct chain *r)
@@ -66,7 +67,8 @@ finality_hold_deadline(const struct chain *r)
 	if (r->view >= r->finality.slow_until || !is_long_past(r, r->finality.view) ||
 	    !entered_by_qc(r) || !RULE(CHAIN_FINAL_OUTRUN))
 		return 0;
-	return r->timer_ns + backoff_timeout_ns(&r->backoff, &r->me) / 2;
+	uint64_t doublings = min_u64(r->backoff.doublings, r->view - r->finality.slow_from);
+	return r->timer_ns + (r->me.config.view_timeout_ns << doublings) / 2;
 }
 
 uint64_t
@@ -109,8 +111,10 @@ finality_on_vote(struct chain *r, const struct event *event, struct outbox *out)
 	const struct signed_vote vote = vote_of(m->header, m->proof);
 	struct signed_vote *tally = tally_of(r, vote.head.view);
 	r->figures.conflicts += tally_add(tally, &vote) == TALLY_CONFLICT;
-	if (vote.head.view > f->view && is_long_past(r, vote.head.view))
+	if (vote.head.view > f->view && is_long_past(r, vote.head.view)) {
+		f->slow_from = r->view < f->slow_until ? f->slow_from : r->view;
 		f->slow_until = r->view + CHAIN_FINAL_VIEWS;
+	}
 	if (vote.head.view > f->view &&
 	    tally_certify(&r->me, tally, &vote.head, threshold(r), &f->pending)) {
 		f->view = vote.head.view;

@@ -158,6 +158,7 @@ struct laggards {
 struct finality {
 	struct signed_vote *tallies; /* CHAIN_FINAL_VIEWS of them */
 	uint64_t view;		     /* the highest that is known to be final */
+	uint64_t slow_from;	     /* the view in which a voter began to lag */
 	uint64_t slow_until;	     /* the view until which a slow voter is waited for */
 	replica_set owed;	     /* mask of the replicas that lack a finalization */
 	bool advanced;		     /* in this burst */

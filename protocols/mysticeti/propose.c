@@ -119,8 +119,7 @@ mysticeti_propose_deadline(const struct mysticeti *r)
 	    r->own.urged ? 0 : batcher_deadline(&r->requests, 0), r->own.since_ns + r->own.wait_ns);
 }
 
-/* Of twins, one that votes for the first leader. A block then certifies it whenever a peer's can.
- */
+/* Of twins, one that votes for the first leader. So no certificate is forgone. */
 static const struct dag_block *
 parent_choose(const struct dag *d, uint64_t round, uint16_t author)
 {

@@ -105,8 +105,7 @@ guarantors_of(struct sim *sim, const struct chain *r)
 	return set;
 }
 
-/* A later QC beside a committed block would override its locks, even if nobody has formed it yet.
- */
+/* A later QC beside a committed block would override its locks, even one not yet formed. */
 static void
 rivals_judge(struct sim_node *node, const struct chain *r)
 {

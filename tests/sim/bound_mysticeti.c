@@ -84,6 +84,11 @@ contested_judge(struct sim_node *node, const struct dag_block *b)
 	}
 	if (b->accepted && b->claimant != node->identity && ready < own->me->quorum)
 		flaw = "is accepted, but no quorum is ready";
+	const struct mysticeti *r = node_machine(node, 0);
+	if (b->polled && b->level < MYSTICETI_READY &&
+	    set_count(b->readies) > sim->options.faults && !r->may_accept &&
+	    !r->checkpoints.moving && own->stuck > 0)
+		flaw = "has f + 1 ready replicas, which this one does not join";
 	for (const struct dag_block *twin = b->next; twin != NULL; twin = twin->next) {
 		if (twin->round == b->round && twin->claimant == b->claimant &&
 		    b->claimant != MYSTICETI_NOBODY)
@@ -190,8 +195,7 @@ progress_judge(struct sim_node *node, const struct mysticeti *r)
 		    node->index, r->checkpoints.fetching);
 }
 
-/* The authors in `round` that vote for the first leader: in any block, or in one that `body` cites.
- */
+/* Who votes for the first leader: in any block of `round`, or in one that `body` cites. */
 static replica_set
 voters_of(const struct dag *d, uint64_t round, const uint8_t *body)
 {

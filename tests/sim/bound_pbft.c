@@ -226,8 +226,7 @@ read_key(const struct sim_node *replica, uint16_t client, uint64_t timestamp)
 	return with_seq(about(replica->index, ABOUT_READ, client, node_view(replica)), timestamp);
 }
 
-/* A read sees each batch that had this replica's COMMIT before, since that may have been answered.
- */
+/* A read sees each batch that had this replica's COMMIT before: it may have been answered. */
 void
 sealed_pbft(struct sim_node *node, const struct send *send)
 {

@@ -115,8 +115,7 @@ void state_speculative(struct sim_node *node, uint16_t instance, bool opened);
 void bound_fastpaxos(struct oracle *o, uint16_t node, const struct message *m);
 void state_fastpaxos(struct sim_node *node, uint16_t instance, bool opened);
 
-/* A new primary of the VR family that fetches entries has chosen a log: no restart undoes its view.
- */
+/* A new VR primary that fetches entries has chosen a log, so no restart undoes its view. */
 void bound_fetch(struct oracle *o, uint16_t node, const struct message_header *h);
 
 /* A primary knows of no commit that took a later view. */

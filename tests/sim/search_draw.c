@@ -474,8 +474,7 @@ siege_move(struct drawer *d)
 		   .kind = FAULT_LEAPS, .from = d->all, .amount = 1 + below(d, LEAPS_SIEGE)});
 }
 
-/* A replica falls behind, and the cluster changes just when it fetches a state, or has fetched it.
- */
+/* A replica falls behind. The phase ends just when it fetches a state, or has fetched it. */
 static void
 laggard_move(struct drawer *d)
 {

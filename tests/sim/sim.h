@@ -111,8 +111,7 @@ struct sim_hooks {
 	/* Optional: after each burst, tells the oracle what the engine does not see. */
 	void (*follow)(struct sim_node *node);
 	const struct sim_history *history; /* optional, for the search */
-	/* Optional, in a search: sees each message of a correct node, and calls answer_support().
-	 */
+	/* Optional, in a search: sees each message of a correct node; see answer_support(). */
 	void (*sealed)(struct sim_node *node, const struct send *send);
 };
 

@@ -53,14 +53,15 @@ life_note(struct lives *l, const struct life_entry *entry, uint64_t patience_ns)
 		of->met = of->told;
 }
 
-/* An idle replica that has left its view alone may stay between views for good. */
 uint64_t
-lives_patience_ns(
-    const struct member *me, const struct backoff *backoff, bool active, uint32_t waiting)
+lives_patience_ns(const struct member *me, const struct backoff *backoff, struct lives_view view)
 {
-	bool works = (active && backoff->progress > 0) || waiting == 0;
-	return me->config.replicas_count *
-	       (works ? me->config.view_timeout_ns : backoff_timeout_ns(backoff, me));
+	uint64_t least_ns = me->config.replicas_count * me->config.view_timeout_ns;
+	/* Every replica is briefly alone in a view change, and a liar could use that moment. */
+	bool alone = view.full_ns == 0 && me->now_ns - view.left_ns >= least_ns;
+	bool works =
+	    view.active ? backoff->progress > 0 || view.waiting == 0 : alone && view.waiting == 0;
+	return works ? least_ns : me->config.replicas_count * backoff_timeout_ns(backoff, me);
 }
 
 /* ---- the own life ---------------------------------------------------------- */

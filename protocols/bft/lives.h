@@ -101,13 +101,22 @@ lives_may_answer(const struct lives *l, uint16_t replica, uint64_t life, bool ad
 	return life == (adopting ? l->of[replica].told : l->of[replica].met);
 }
 
+/* Where a replica stands in its view. */
+struct lives_view {
+	bool active;
+	uint32_t waiting; /* requests in the pool; a speculatively executed one is not */
+	uint64_t left_ns; /* when it left its last view */
+	uint64_t full_ns; /* when a quorum had followed; 0: none has */
+};
+
 /*
- * How long after a replica's last life a further one is believed: the time of n views. A view that
- * has executed something, or that no request waits for, is not being spoiled: there the doublings
- * of an earlier outage do not count.
+ * How long after a replica's last life a further one is believed: the time of n views. The
+ * doublings of an earlier outage do not count where no view is being spoiled: in one that has
+ * executed something or that no request waits for, and at an idle replica that no quorum has
+ * followed.
  */
 uint64_t lives_patience_ns(
-    const struct member *me, const struct backoff *backoff, bool active, uint32_t waiting);
+    const struct member *me, const struct backoff *backoff, struct lives_view view);
 
 /* The own life as STATUS and LIFE tell it. */
 static inline uint64_t

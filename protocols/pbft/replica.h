@@ -211,6 +211,7 @@ struct pbft {
 	/* Timers. */
 	uint64_t progress_ns; /* when the lowest unexecuted slot became that */
 	struct siblings siblings;
+	uint64_t left_ns;      /* when it left its last view */
 	uint64_t full_ns;      /* when q VIEW-CHANGEs for `view` were in; 0: not yet */
 	uint64_t refused;      /* the last batch of this view that was refused: time or MACs */
 	uint64_t missed_ns;    /* when a tick last found a proposal that only others have */

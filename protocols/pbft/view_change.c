@@ -204,6 +204,7 @@ view_change_begin(struct pbft *r, uint64_t view, const char *cause, struct outbo
 		signing_on_failure(&r->signing, &r->requests, r->backoff.doublings, out);
 	r->me.view = view;
 	r->active = false;
+	r->left_ns = r->me.now_ns;
 	r->full_ns = 0;
 	r->new_view_due = false;
 	r->new_view_late = false;
@@ -243,9 +244,9 @@ changes_forget(struct pbft *r, uint16_t replica)
 static uint64_t
 life_wait_ns(const struct pbft *r)
 {
-	return r->silent || !RULE(PBFT_LIVES_ANY)
-		   ? 0
-		   : lives_patience_ns(&r->me, &r->backoff, r->active, r->requests.pool.count);
+	const struct lives_view view = {r->active, r->requests.pool.count, r->left_ns, r->full_ns};
+	return r->silent || !RULE(PBFT_LIVES_ANY) ? 0
+						  : lives_patience_ns(&r->me, &r->backoff, view);
 }
 
 void

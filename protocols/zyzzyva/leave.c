@@ -49,6 +49,7 @@ leave_begin(struct zyzzyva *r, uint64_t view, const char *cause, struct outbox *
 	r->betrayed = false;
 	r->doubt = 0;
 	r->echo = 0;
+	r->left_ns = r->me.now_ns;
 	r->full_ns = 0;
 	r->refused = 0; /* proposals may come before the next view begins here */
 	r->hole_ns = TIME_NEVER;
@@ -117,9 +118,9 @@ change_is_former(const struct zyzzyva *r, uint16_t sender, const void *body)
 static uint64_t
 life_wait_ns(const struct zyzzyva *r)
 {
-	return r->silent || !RULE(ZYZZYVA_LIVES_ANY)
-		   ? 0
-		   : lives_patience_ns(&r->me, &r->backoff, r->active, r->requests.pool.count);
+	const struct lives_view view = {r->active, r->requests.pool.count, r->left_ns, r->full_ns};
+	return r->silent || !RULE(ZYZZYVA_LIVES_ANY) ? 0
+						     : lives_patience_ns(&r->me, &r->backoff, view);
 }
 
 /* Something may have been learnt of others' lives. */

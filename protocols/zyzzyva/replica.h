@@ -216,6 +216,7 @@ struct zyzzyva {
 	uint64_t progress_ns;  /* when the lowest unaccepted seq became that */
 	uint64_t lost_ticks;   /* ticks for which the primary's own ORDER-REQ has not come back */
 	uint64_t refused;      /* the last batch of this view that was refused: time or MACs */
+	uint64_t left_ns;      /* when it left its last view */
 	uint64_t full_ns;      /* when q VIEW-CHANGEs for the view were in; 0: not yet */
 	uint64_t uncovered_ns; /* since when there has been more */
 	uint64_t doubt;	       /* a client does not believe in this seq; settled: <= certified */

@@ -97,7 +97,24 @@ idle_between_views(void)
 	memory_lose_twice();
 }
 
+static void
+lives_spoil_idle_views(void)
+{
+	rig_open(1, false);
+	outage_end();
+	rig_wait(COUNT * TIMEOUT_TICKS);
+	const struct member *me = &replica(0)->me;
+	const struct backoff backoff = {.doublings = BACKOFF_DOUBLINGS_MAX};
+	const struct lives_view views[] = {{.left_ns = me->now_ns}, {.left_ns = 1, .full_ns = 2}};
+	for (size_t i = 0; i < 2; i++) {
+		bool patient = lives_patience_ns(me, &backoff, views[i]) ==
+			       COUNT * backoff_timeout_ns(&backoff, me);
+		CU_ASSERT(patient);
+	}
+}
+
 static const struct unit_story stories[] = {
+    {"lives_spoil_idle_views", lives_spoil_idle_views},
     {"pbft_view_undecidable", view_undecidable},
     {"pbft_idle_after_outage", idle_after_outage},
     {"pbft_idle_between_views", idle_between_views},

@@ -284,9 +284,16 @@ macs_spoil(struct tap *t, struct rte_mbuf *m)
 		return;
 	uint8_t *bytes = rte_pktmbuf_mtod_offset(m, uint8_t *, FRAME_HEADERS_SIZE);
 	memcpy(&header, bytes, sizeof(header));
-	if (header.type != MESSAGE_REQUEST || header.proof != PROOF_VECTOR ||
-	    header.size + (uint32_t)FRAME_HEADERS_SIZE != m->data_len ||
-	    random_below(&t->random, SPOILT_EACH) != 0)
+	uint32_t size = m->data_len - (uint32_t)FRAME_HEADERS_SIZE;
+	/* On a busy machine all requests may travel in packets, so the first is taken from any. */
+	if (t->spoilt == 0 && packet_is(&header) &&
+	    size >= sizeof(struct packet_header) + sizeof(header)) {
+		bytes += sizeof(struct packet_header);
+		size -= (uint32_t)sizeof(struct packet_header);
+		memcpy(&header, bytes, sizeof(header));
+	}
+	if (header.type != MESSAGE_REQUEST || header.proof != PROOF_VECTOR || header.size > size ||
+	    (t->spoilt > 0 && random_below(&t->random, SPOILT_EACH) != 0))
 		return;
 	for (uint32_t at = header.size - others; at < header.size; at += (uint32_t)MAC_SIZE)
 		bytes[at] ^= 1;

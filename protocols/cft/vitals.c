@@ -125,6 +125,17 @@ vitals_latency_ns(const struct vitals *v)
 	return speed == 0 ? 0 : ~speed + v->disk_ns;
 }
 
+bool
+vitals_is_deaf(const struct vitals *v, uint32_t replica, uint64_t since_ns)
+{
+	const struct vitals_peer *peer = &v->peers[replica];
+	uint64_t due_ns = vitals_alive_ns(v, max_u64(peer->answered_ns, since_ns));
+	uint32_t later = 1; /* this replica */
+	for (uint32_t i = 0; i < v->me->config.replicas_count; i++)
+		later += v->peers[i].answered_ns > due_ns;
+	return later >= v->me->quorum;
+}
+
 /* The leader's journal limits the whole service, so it resigns if a majority would do better. */
 static replica_set
 disk_judge(struct vitals *v, uint64_t latency_ns, bool leads)

@@ -59,11 +59,14 @@ raft_term_check(struct raft *r, const struct message_header *h, struct outbox *o
 void
 raft_leader_heard(struct raft *r, uint16_t leader, struct outbox *out)
 {
+	if (r->following.unheard)
+		return;
 	r->role = leader == r->me.config.self ? RAFT_LEADER : RAFT_FOLLOWER;
 	r->heard_ns = r->me.now_ns;
 	if (r->leader == leader)
 		return;
 	r->leader = leader;
+	r->following.since_ns = r->me.now_ns;
 	r->client_view = r->me.view * r->me.config.replicas_count + leader;
 	r->counts.leaders++;
 	outbox_note(out, "enters term %lu, led by replica %lu, committed %lu", r->me.view, leader,
@@ -143,7 +146,10 @@ raft_election_tick(struct raft *r, struct outbox *out)
 		    min_u64(r->heard_ns + late_ns - r->timeout_ns / STALL_PART, r->me.now_ns);
 	if (r->tick % RAFT_RESEND_TICKS != 0)
 		return;
-	if (r->backoff.doublings > 0)
+	/* A deaf leader cannot learn that the disks are fast again, so its check-quorum is late. */
+	r->following.unheard = r->leader != RAFT_NOBODY && r->role != RAFT_LEADER &&
+			       vitals_is_deaf(&r->vitals, r->leader, r->following.since_ns);
+	if (r->backoff.doublings > 0 || r->following.unheard)
 		vitals_ask(&r->vitals, out);
 	if (r->role == RAFT_PRE_CANDIDATE || r->role == RAFT_CANDIDATE)
 		votes_request(r, out);

@@ -29,6 +29,8 @@ struct raft_following {
 	struct raft_heartbeat leader; /* the latest of each field, apart from prev_term */
 	uint64_t leader_last;	      /* the highest index that the leader has mentioned */
 	uint64_t match;		      /* the log equals the leader's up to here */
+	uint64_t since_ns;	      /* when the leader was first heard */
+	bool unheard;		      /* by the leader, whose messages then put off no election */
 	struct progress_gap gap;
 };
 

@@ -366,6 +366,8 @@ struct sim_service {
 	    current_ns;	    /* the horizon, or the last moment at which a replica was catching up */
 	uint64_t looked_ns; /* when each client's wait was last judged */
 	uint64_t excused;   /* view timeouts that a documented limit of the mode adds */
+	uint64_t broken_view; /* the view that was under way at the horizon */
+	uint64_t broken_ns;   /* how long it has lasted since, while a liar was a backup */
 	replica_set impaired; /* nodes that are up but may be unable to lead, mask */
 };
 

@@ -50,7 +50,28 @@ timeouts_max(const struct sim *sim)
 	replica_set replicas = set_below(sim->replicas_count);
 	uint32_t faulty = set_count((replicas & ~sim->core) | sim->service.impaired);
 	uint64_t liars = set_count(replicas & sim->liars);
-	return sim_service_timeouts(faulty) + LIAR_TIMEOUTS * liars + sim->service.excused;
+	uint64_t broken =
+	    min_u64(sim->service.broken_ns / sim->options.view_timeout_ns, LIAR_TIMEOUTS);
+	return sim_service_timeouts(faulty) + LIAR_TIMEOUTS * liars + broken + sim->service.excused;
+}
+
+/*
+ * A correct replica may have left the view that is under way at the horizon. The others cannot tell
+ * that from a liar who has left while a correct voter is slow, so they must wait out the timeout.
+ */
+static void
+broken_view_follow(struct sim *sim)
+{
+	struct sim_service *s = &sim->service;
+	if (sim->now_ns <= sim->around.horizon_ns) {
+		s->broken_view = sim->view_common;
+		s->broken_ns = 0;
+		return;
+	}
+	replica_set liars = sim->liars & set_below(sim->replicas_count);
+	if (liars != 0 && sim->nodes[set_first(liars)].up && sim->view_common == s->broken_view &&
+	    s->answered_ns <= sim->around.horizon_ns && !set_has(liars, sim_leader(sim)))
+		s->broken_ns = sim->now_ns - sim->around.horizon_ns;
 }
 
 /*
@@ -98,6 +119,7 @@ sim_service_follow(struct sim *sim)
 {
 	struct sim_service *s = &sim->service;
 	uint64_t timeout_ns = sim->options.view_timeout_ns;
+	broken_view_follow(sim);
 	if (sim->now_ns > sim->around.horizon_ns && sim->now_ns - s->looked_ns >= timeout_ns / 4)
 		each_client_judge(sim);
 	if (sim->now_ns <= sim->around.horizon_ns || sim->oracle.answered != s->answered ||

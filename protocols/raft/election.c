@@ -149,8 +149,9 @@ raft_election_tick(struct raft *r, struct outbox *out)
 	/* A deaf leader cannot learn that the disks are fast again, so its check-quorum is late. */
 	r->following.unheard = r->leader != RAFT_NOBODY && r->role != RAFT_LEADER &&
 			       vitals_is_deaf(&r->vitals, r->leader, r->following.since_ns);
-	if (r->backoff.doublings > 0 || r->following.unheard)
+	if (r->backoff.doublings > 0 || r->following.unheard || r->following.probed)
 		vitals_ask(&r->vitals, out);
+	r->following.probed = false;
 	if (r->role == RAFT_PRE_CANDIDATE || r->role == RAFT_CANDIDATE)
 		votes_request(r, out);
 }

@@ -101,6 +101,9 @@ on_probe(struct raft *r, const struct event *event, struct outbox *out)
 	    .fit = !r->recovering && !r->apply.moving,
 	    .abstains = r->recovering,
 	};
+	const struct message *m = event->message;
+	const struct vitals_probe *probe = (const void *)m->body;
+	r->following.probed |= probe->kind == VITALS_ASK && m->header->sender == r->leader;
 	replica_set faster = vitals_take(&r->vitals, event, role, out);
 	if (faster == 0)
 		return;

@@ -30,6 +30,7 @@ struct raft_following {
 	uint64_t leader_last;	      /* the highest index that the leader has mentioned */
 	uint64_t match;		      /* the log equals the leader's up to here */
 	uint64_t since_ns;	      /* when the leader was first heard */
+	bool probed;		      /* by the leader, whose timeout may therefore be long */
 	bool unheard;		      /* by the leader, whose messages then put off no election */
 	struct progress_gap gap;
 };

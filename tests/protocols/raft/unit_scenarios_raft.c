@@ -417,6 +417,36 @@ recovery_with_slow_link(void)
 	    .kind = FAULT_SLOW, .from = R(1) | R(2), .to = R(1) | R(2), .amount = 2 * TIMEOUT_NS});
 }
 
+/* Slow disks have prolonged the timeout of the leader, but a restart resets the others'. */
+static void
+deaf_leader_after_restart(void)
+{
+	warm_up();
+	for (uint16_t i = 0; i < 6; i++) {
+		uint16_t next = (uint16_t)((i + 1) % 3);
+		step_down(i % 3, next);
+		AWAIT(raft(next)->role == RAFT_LEADER);
+		elapse(TIMEOUT_NS);
+	}
+	play.candidates = R(0);
+	uint32_t slow = begin(
+	    (struct fault){.kind = FAULT_SLOW_DISK, .from = R(1) | R(2), .amount = 8 * TIMEOUT_NS});
+	for (uint32_t i = 0; i < 5; i++) {
+		ask(0, 1);
+		elapse(100 * TIMEOUT_NS);
+	}
+	EXPECT(raft(0)->role == RAFT_LEADER && raft(0)->timeout_ns > 16 * TIMEOUT_NS);
+	lose(ANYONE, R(0), EVERYTHING);
+	end(slow);
+	restart(1, FAULT_POWER);
+	restart(2, FAULT_POWER);
+	play.candidates = ANYONE;
+	uint64_t answered = play.sim->oracle.answered;
+	ask(1, 1);
+	elapse(14 * TIMEOUT_NS);
+	EXPECT(play.sim->oracle.answered > answered);
+}
+
 /* ---- The table ----------------------------------------------------------------------------- */
 
 struct row {
@@ -442,6 +472,7 @@ static const struct row rows[] = {
     {NAMED(isolated_follower_returns), 0, RAFT_NO_PRE_VOTE, "expected"},
     {NAMED(old_term_has_the_log), 0, RAFT_OLD_TERM_UNANSWERED, "awaited: play.sim->oracle"},
     {NAMED(leader_cannot_receive), 0, RAFT_NO_CHECK_QUORUM, "awaited: play.sim->oracle"},
+    {NAMED(deaf_leader_after_restart), DISKS, BFT_RIGHT, NULL},
     {NAMED(deposed_leader_relays), 0, BFT_RIGHT, NULL},
     {NAMED(paused_leader_reads), READS, RAFT_ROUND_REUSED, "linearizability"},
     {NAMED(read_after_election), DISKS | READS, RAFT_READS_BEFORE_NOOP, "linearizability"},

@@ -36,12 +36,19 @@ confirms(const struct clocks *c, const struct clocks_reading *r)
 	return distance(r->offset_us + error_us, c->offset_us) <= AGREE_US + error_us;
 }
 
-/* Relative to the local clock, which takes part. The lower median: expiry cannot be undone. */
+/* A sequencer's clock has no vote, for it may be that of a replica's host. */
+static bool
+own_clock_votes(const struct clocks *c)
+{
+	return c->config->self < c->config->replicas_count;
+}
+
+/* Relative to the local clock. The lower median: expiry cannot be undone. */
 static uint64_t
 median_us(const struct clocks *c, replica_set replicas)
 {
 	int64_t sorted[BFT_REPLICAS_MAX + 1] = {0};
-	uint32_t count = 1;
+	uint32_t count = own_clock_votes(c) || replicas == 0;
 	for (; replicas != 0; replicas &= replicas - 1) {
 		int64_t us = (int64_t)(c->readings[set_first(replicas)].offset_us - c->offset_us);
 		uint32_t at = count++;
@@ -98,16 +105,17 @@ evaluate(struct clocks *c, struct outbox *out)
 		fresh |= replica_bit(i);
 		confirmed += confirms(c, &c->readings[i]);
 	}
-	bool disagrees = confirmed < minority && RULE(CFT_CLOCK_TRUSTED);
-	bool replica = c->config->self < c->config->replicas_count;
+	uint32_t needed = minority + !own_clock_votes(c);
+	bool disagrees = confirmed < needed && RULE(CFT_CLOCK_TRUSTED);
 	/* A bare majority disagrees. If no other replica answers soon, old readings decide. */
-	bool tie = disagrees && replica && quorum_count(fresh) == minority;
+	bool tie =
+	    disagrees && (own_clock_votes(c) || confirmed > 0) && quorum_count(fresh) == needed;
 	if (!tie)
 		c->tie_ns = 0;
 	else if (c->tie_ns == 0)
 		c->tie_ns = c->now_ns | 1;
 	c->settled =
-	    !disagrees || quorum_count(fresh) > minority ||
+	    !disagrees || (!tie && quorum_count(fresh) > minority) ||
 	    (tie && c->now_ns >= c->tie_ns + c->config->view_timeout_ns / TIES_PER_TIMEOUT);
 	c->correction_us =
 	    disagrees ? nearest_us(c, fresh, median_us(c, tie ? c->known : fresh)) : 0;

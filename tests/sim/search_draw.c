@@ -209,7 +209,10 @@ search_cast_draw(struct sim *sim)
 	/* A wrong clock matters most where the first batches get their time. */
 	if (d->wrong_clock != 0 && chance(d, 50))
 		d->wrong_clock = d->sequencers != 0 ? d->sequencers & -d->sequencers : 1;
-	/* So does a liar. */
+	/* A store runs sequencer k on the host of replica k. */
+	if ((d->wrong_clock & d->sequencers) != 0)
+		d->wrong_clock |= d->wrong_clock >> set_first(d->sequencers);
+	/* A liar matters most as the first leader. */
 	if (d->liars != 0 && !set_has(d->liars, 0) && sim->config->twins_rounds == 0 &&
 	    chance(d, 40))
 		d->liars = (d->liars & (d->liars - 1)) | 1;

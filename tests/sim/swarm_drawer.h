@@ -21,7 +21,7 @@ struct drawer {
 	replica_set all;
 	replica_set liars;
 	replica_set victim;	 /* a replica that is struck more often, so that faults compound */
-	replica_set wrong_clock; /* the one node whose time of day may be wrong */
+	replica_set wrong_clock; /* the one host whose time of day may be wrong */
 	uint64_t cues;		 /* the run's subset, mask */
 	uint64_t kinds;		 /* the same, of the kinds of steps */
 	bool clients_lie;	 /* the last client node may */

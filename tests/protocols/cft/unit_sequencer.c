@@ -207,12 +207,15 @@ static void
 a_batch_has_a_time(void)
 {
 	together(8);
-	/* A replica confirms the sequencer's clock. */
-	struct message_header *h = incoming(replica, MESSAGE_TICK, PROOF_NONE, 0);
+	/* A majority confirms the sequencer's clock. */
+	struct message_header *h;
 	const struct clocks_answer answer = {.sent_ns = 1000};
-	h->sender = 1;
-	memcpy(h->digest, &answer, sizeof(answer));
-	arrive(replica, 1000);
+	for (uint16_t sender = 1; sender <= 2; sender++) {
+		h = incoming(replica, MESSAGE_TICK, PROOF_NONE, 0);
+		h->sender = sender;
+		memcpy(h->digest, &answer, sizeof(answer));
+		arrive(replica, 1000);
+	}
 	request(1, 1, 8);
 	h = incoming(replica, MESSAGE_REQUEST, PROOF_MAC, 8);
 	h->sender = 2;

@@ -182,7 +182,27 @@ untimed_writes_bring_the_time(void)
 	}
 }
 
+/* A store's sequencer shares the clock of a replica. */
+static void
+sequencers_host_has_a_wrong_clock(void)
+{
+	static const char *const modes[] = {"nopaxos", "specpaxos", "fastpaxos"};
+	struct fault planned[] = {
+	    during(FAULT_WALL_CLOCK, R(0) | SEQUENCER, 400 * MS, FAULT_NEVER)};
+	planned[0].amount = DAY_US;
+	for (uint32_t i = 0; i < 3; i++)
+		tell((struct scenario){.story = "the sequencer's host has a wrong clock",
+		    .mode = modes[i],
+		    .timed = true,
+		    .horizon_ns = 2500 * MS,
+		    .operations = 100,
+		    PLANNED(planned),
+		    .settings = {.view_timeout_ns = 100 * MS},
+		    .expect = time_is_right});
+}
+
 static const struct unit_story stories[] = {
+    STORY(sequencers_host_has_a_wrong_clock),
     STORY(one_wrong_clock),
     STORY(read_meets_a_clock_step),
     STORY(clock_steps_under_a_waiting_read),

@@ -220,21 +220,34 @@ slot_accepted(const struct minbft *r, uint64_t view)
 	return progress_reached(&r->me, slots, r->me.quorum, r->committed);
 }
 
+/* The highest view up to `limit` that f + 1 may have entered. */
+static uint64_t
+view_reached(const struct minbft *r, uint64_t limit)
+{
+	uint64_t views[BFT_REPLICAS_MAX];
+	uint32_t n = r->me.config.replicas_count;
+	for (uint32_t i = 0; i < n; i++) {
+		const struct track *t = vote_of(r, i);
+		if (t->view > limit)
+			t = minbft_stream_left(r, i, limit);
+		views[i] = min_u64(t->view, limit);
+	}
+	return progress_reached(&r->me, views, r->me.quorum, r->floor);
+}
+
 /* "f + 1 COMMITs, the PREPARE included": of one counter after another, so of all before, too. */
 void
 minbft_order_count(struct minbft *r)
 {
 	uint64_t decided = r->committed;
 	uint64_t view = 0;
-	const struct track *counted = NULL;
-	for (uint32_t i = 0; i < r->me.config.replicas_count; i++) {
-		const struct track *t = vote_of(r, i);
-		if (t->slot <= decided || (counted != NULL && counted->view == t->view))
-			continue;
-		counted = t;
-		uint64_t slot = slot_accepted(r, t->view);
-		view = slot > decided ? t->view : view;
+	/* All voters of a view may have left it. */
+	for (uint64_t at = view_reached(r, UINT64_MAX);; at = view_reached(r, at - 1)) {
+		uint64_t slot = slot_accepted(r, at);
+		view = slot > decided ? at : view;
 		decided = max_u64(decided, slot);
+		if (at <= r->floor)
+			break;
 	}
 	r->counts = false;
 	while (r->committed < decided && minbft_log_holds(r, r->committed + 1)) {

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 protocol_scenarios += {
   'scenarios_minbft': files('unit_scenarios_minbft.c'),
+  'decoys_minbft': files('unit_decoys_minbft.c'),
   'replays_minbft': files('unit_replays_minbft.c'),
   'rivals_minbft': files('unit_rivals_minbft.c'),
 }

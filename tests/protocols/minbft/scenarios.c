@@ -1,42 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* MinBFT under liars that send well-formed sequences, wrong clocks, and long outages. */
-#include "tests/protocols/minbft/minbft_statements.h"
+#include "tests/protocols/minbft/minbft_rig.h"
 
 #include "engine/kv/kv_op.h"
 
-#define CRASH(who) \
-	.act = SCENARIO_FAULT, .lasting = true, .fault = {.kind = FAULT_CRASH, .from = (who)}
-
-static const struct minbft *
-replica_of(struct sim *sim, uint32_t index)
-{
-	return node_machine(&sim->nodes[index], 0);
-}
-
-static void
-tell(struct scenario s)
-{
-	s.id = s.story;
-	s.mode = MINBFT;
-	s.answered_ns = 5000 * MS;
-	scenario_tell(&s);
-}
-
 /* ---- what a view takes over ------------------------------------------------------------------ */
-
-static uint64_t forged_slot;
-
-static bool
-is_calm(struct sim *sim)
-{
-	uint64_t last = replica_of(sim, 0)->said.slot;
-	forged_slot = last + 1;
-	for (uint32_t i = 0; i < sim->replicas_count; i++) {
-		if (replica_of(sim, i)->executed != last || replica_of(sim, i)->said.slot != last)
-			return false;
-	}
-	return true;
-}
 
 /* View 1 begins with an unsigned write. Replica 0 enters it, naming the slot before. */
 static bool
@@ -182,6 +150,82 @@ voter_moves_on(void)
 		    {.after = 2, ASKS_REPLICA_2(R(4))},
 		    {.from = R(3), .to = ~(R(0) | R(1) | R(2)), .after = 1, .act = SCENARIO_DROP},
 		    {.to = R(2), .after = 1, .like = is_of_agreement, .act = SCENARIO_DROP},
+		},
+	});
+}
+
+static bool
+liar_enters_view_1(struct sim *sim)
+{
+	if (replica_of(sim, 2)->said.change == 0)
+		return false;
+	SAY(0, VIEW_CHANGE, .view = 1);
+	SAY(0, COMMIT, .view = 1);
+	return true;
+}
+
+static void
+view_2_request(struct scenario_letter *l)
+{
+	view_1_request(l);
+	l->letter->header->view = 2;
+}
+
+static bool
+is_of_stream_1(struct sim *sim, const struct message_header *h, uint16_t to)
+{
+	(void)sim;
+	(void)to;
+	return h->type == MINBFT_LOG ? h->view == 1 : h->proof == PROOF_COUNTER && h->sender == 1;
+}
+
+static bool
+last_has_left_view_1(struct sim *sim)
+{
+	return replica_of(sim, 2)->said.change == 2 && replica_of(sim, 1)->streams[1].at.view == 1;
+}
+
+static void
+all_voters_move_on(void)
+{
+	tell((struct scenario){
+	    .story = "a replica reads a slot's votes when all voters have entered a later view",
+	    .faulty = R(0),
+	    .clients = 1,
+	    .operations = 20,
+	    .horizon_ns = 400 * MS,
+	    .settings = {.checkpoint_interval = 64},
+	    .rules =
+		{
+		    {.at_ns = 20 * MS, .when = is_calm},
+		    {.after = 1, .when = two_have_executed, CRASH(R(0))},
+		    {.after = 2, .when = liar_enters_view_1},
+		    {.after = 3, .when = last_has_left_view_1},
+		    {.after = 2,
+			.until = 4,
+			.every_ns = 10 * MS,
+			.times = UINT32_MAX,
+			.act = SCENARIO_FORGE,
+			.amount = 1,
+			.mutate = view_2_request,
+			.fault = {.from = R(0), .to = R(2)}},
+		    {.from = R(0),
+			.to = ~(R(0) | R(1) | R(2)),
+			.after = 1,
+			.act = SCENARIO_DROP,
+			.optional = true},
+		    {.from = R(0) | R(1),
+			.to = R(2),
+			.after = 1,
+			.until = 3,
+			.like = is_of_agreement,
+			.act = SCENARIO_DROP},
+		    {.from = R(1),
+			.to = R(2),
+			.after = 3,
+			.until = 4,
+			.like = is_of_stream_1,
+			.act = SCENARIO_DROP},
 		},
 	});
 }
@@ -335,173 +379,6 @@ own_prepare_never_returns(void)
 		    {.after = 1, .times = UINT32_MAX, .when = own_prepare_drop},
 		},
 	});
-}
-
-/* ---- replayed PREPAREs ----------------------------------------------------------------------- */
-
-enum { DECOY_SLOTS = 8, DECOYS = 2 * DECOY_SLOTS };
-
-/* PREPAREs of replica 0 that no log has: two for each slot from forged_slot on. */
-static struct packet *decoys[DECOYS];
-static uint32_t decoys_next;
-
-static struct packet *
-empty_prepare(struct sim *sim, struct prepare_head head)
-{
-	const struct statement s = {
-	    .type = MINBFT_PREPARE, .body = &head, .body_size = sizeof(head)};
-	return seal(sim, &s);
-}
-
-static void
-decoys_release(void)
-{
-	for (uint32_t i = 0; i < DECOYS; i++) {
-		if (decoys[i] != NULL)
-			packet_release(decoys[i]);
-		decoys[i] = NULL;
-	}
-}
-
-static bool
-decoys_make(struct sim *sim)
-{
-	decoys_release();
-	for (uint32_t i = 0; i < DECOYS; i++)
-		decoys[i] = empty_prepare(sim,
-		    (struct prepare_head){.slot = forged_slot + i % DECOY_SLOTS, .view = 9 + i});
-	decoys_next = 0;
-	return true;
-}
-
-static bool
-decoys_replay(struct sim *sim)
-{
-	for (uint32_t i = 0; i < DECOY_SLOTS; i++) {
-		struct packet *packet = decoys[decoys_next++ % DECOYS];
-		packet->references++;
-		link_pass(sim, 0, 2, packet);
-	}
-	return true;
-}
-
-static void
-decoys_tell(struct scenario s)
-{
-	s.faulty = R(0);
-	s.settings.checkpoint_interval = 256;
-	s.horizon_ns = 200 * MS;
-	s.operations = 100;
-	tell(s);
-	decoys_release();
-}
-
-static bool
-batch_hide(struct sim *sim)
-{
-	struct packet *packet = empty_prepare(sim, (struct prepare_head){.slot = forged_slot});
-	packet->references++;
-	link_pass(sim, 0, 3, packet);
-	link_pass(sim, 0, 4, packet);
-	return decoys_make(sim);
-}
-
-/* Replica 2 must get to ask replica 3 or 4: with replica 1 down, every quorum needs it. */
-static void
-liar_answers_with_decoys(void)
-{
-	decoys_tell((struct scenario){
-	    .story = "a primary hides a batch from a backup, and replays others whenever it is "
-		     "asked for",
-	    .faults = 2,
-	    .lost = R(1),
-	    .rules =
-		{
-		    {.at_ns = 20 * MS, .when = is_calm, CRASH(R(0) | R(1))},
-		    {.after = 1, .when = batch_hide},
-		    {.type = MINBFT_FETCH,
-			.from = R(2),
-			.to = R(0),
-			.after = 2,
-			.when = decoys_replay,
-			.lasting = true},
-		},
-	});
-}
-
-static bool
-liar_leaves(struct sim *sim)
-{
-	SAY(0, VIEW_CHANGE, .view = 1);
-	return true;
-}
-
-static bool
-liar_leaves_again(struct sim *sim)
-{
-	if (replica_of(sim, 1)->said.slot + 1 < forged_slot + DECOY_SLOTS)
-		return false;
-	SAY(0, VIEW_CHANGE, .view = 3);
-	return decoys_make(sim);
-}
-
-static bool
-view_1_is_left(struct sim *sim)
-{
-	return replica_of(sim, 1)->said.change == 2;
-}
-
-static bool
-last_has_accepted(struct sim *sim)
-{
-	return replica_of(sim, 2)->synced.view >= 2;
-}
-
-static bool
-is_of_decoy_slot(struct sim *sim, const struct message_header *h, uint16_t to)
-{
-	(void)sim;
-	(void)to;
-	return h->seq < forged_slot + DECOY_SLOTS;
-}
-
-/* Replica 2 has missed view 1, whose batches only replica 1 has. No view begins without them. */
-static void
-decoys_displace_batches(void)
-{
-	struct scenario s = {
-	    .story = "a liar replays PREPAREs while a replica fetches the batches of a new view",
-	    .clients = 12,
-	    .batch = 1,
-	    .window = DECOY_SLOTS,
-	    .rules =
-		{
-		    {.at_ns = 20 * MS, .when = is_calm, CRASH(R(0))},
-		    {.after = 1, .when = liar_leaves},
-		    {.after = 2, .when = view_1_is_left},
-		    {.to = R(2), .after = 1, .until = 3, .act = SCENARIO_DROP},
-		    {.type = MINBFT_BODY,
-			.to = R(2),
-			.after = 3,
-			.when = decoys_replay,
-			.lasting = true},
-		    {.after = 2, .when = liar_leaves_again},
-		},
-	};
-	decoys_tell(s);
-	/* What it has accepted, it finds in its journal. */
-	s.story = "a liar replays PREPAREs, and the replica then loses its power";
-	s.disk = true;
-	s.rules[6] = (struct scenario_rule){.when = last_has_accepted,
-	    .act = SCENARIO_FAULT,
-	    .fault = {.kind = FAULT_POWER, .from = R(2), .end_ns = MS}};
-	s.rules[7] = (struct scenario_rule){.type = MINBFT_BODY,
-	    .like = is_of_decoy_slot,
-	    .after = 7,
-	    .act = SCENARIO_DROP,
-	    .lasting = true,
-	    .optional = true};
-	decoys_tell(s);
 }
 
 /* ---- counter values -------------------------------------------------------------------------- */
@@ -862,12 +739,11 @@ static const struct unit_story stories[] = {
     STORY(member_understates_its_log),
     STORY(member_wraps_its_slot),
     STORY(voter_moves_on),
+    STORY(all_voters_move_on),
     STORY(primary_clock_is_behind),
     STORY(liar_buries_its_new_view),
     STORY(own_vote_is_unwritten),
     STORY(own_prepare_never_returns),
-    STORY(liar_answers_with_decoys),
-    STORY(decoys_displace_batches),
     STORY(primary_lists_stale_tracks),
     STORY(primary_lists_receding_tracks),
     STORY(checkpoint_precedes_a_predicted_view),

@@ -81,8 +81,9 @@ needs_another_commit(const struct chain *r, uint32_t peer, const struct chain_st
 }
 
 /*
- * Answers have a bounded rate, so a flood gains nothing. The answer to a
- * replayed STATUS serves its sender as well, unless that recovers and needs its nonce back.
+ * Answers have a bounded rate, so a flood gains nothing. A replay from before a power cut may
+ * claim more than the STATUS that it displaces, so the answer after a refusal assumes nothing.
+ * Only a replica that recovers numbers its STATUS, because it needs its nonce back.
  */
 void
 sync_on_status(struct chain *r, const struct message *m)
@@ -99,10 +100,13 @@ sync_on_status(struct chain *r, const struct message *m)
 	struct question q = {
 	    .number = status.nonce != 0 ? status.high : 0, .busy = (r->answers & bit) != 0};
 	/* One that lost its memory, too, has nothing to show. */
-	if (!question_admit(&p->share, &r->me, q) || r->silent)
+	if (!question_admit(&p->share, &r->me, q) || r->silent) {
+		p->refused = true;
 		return;
-	p->status = status;
-	p->status_view = m->header->view;
+	}
+	p->status = p->refused ? (struct chain_status){.nonce = status.nonce} : status;
+	p->status_view = p->refused ? 0 : m->header->view;
+	p->refused = false;
 	r->answers |= bit;
 	uint64_t seq = m->header->seq;
 	if (p->status.nonce != 0 || !has_siblings(r))

@@ -375,7 +375,60 @@ laggard_gets_a_commit_that_nobody_can_show(void)
 	}
 }
 
+/* Stands for a liar's replay of a STATUS whose progress a power cut has undone. */
+static bool
+status_forestall(struct sim *sim, const struct message_header *h, uint16_t to)
+{
+	struct lie_letter letter;
+	check(lie_open(sim, &letter, h, h->size));
+	struct chain_status *status = (void *)letter.body;
+	status->stable = status->committed = machine(sim, to)->committed;
+	link_pass(sim, 0, to, lie_seal(&sim->nodes[3], &letter, to, 0));
+	return true;
+}
+
+static bool
+is_liars_own(struct sim *sim, const struct message_header *h, uint16_t to)
+{
+	(void)sim;
+	(void)to;
+	return h->sender == 0;
+}
+
+static void
+replayed_status_hides_no_checkpoint(void)
+{
+	const struct fault away = {
+	    .kind = FAULT_PARTITION, .from = R(3), .to = ALL & ~R(3), .end_ns = 500 * MS};
+	scenario_tell(&(struct scenario){.id = "forestalled",
+	    .story = "a replay precedes each STATUS of a laggard",
+	    .mode = "hotstuff",
+	    .faulty = R(0),
+	    .lost = R(0),
+	    .answered_ns = 5000 * MS,
+	    .views_max = 100000,
+	    .settings = {.checkpoint_interval = 4},
+	    .planned = &away,
+	    .planned_count = 1,
+	    .rules = {
+		{.from = R(0),
+		    .at_ns = 450 * MS,
+		    .like = is_liars_own,
+		    .act = SCENARIO_DROP,
+		    .lasting = true},
+		{.type = CHAIN_STATUS,
+		    .from = R(3),
+		    .to = R(1) | R(2),
+		    .at_ns = 500 * MS,
+		    .like = status_forestall,
+		    .act = SCENARIO_DELAY,
+		    .amount = 150000,
+		    .lasting = true},
+	    }});
+}
+
 static const struct unit_story stories[] = {
+    STORY(replayed_status_hides_no_checkpoint),
     STORY(replay_executes_what_waited_for_an_idle_instance),
     STORY(answer_waits_for_a_fetched_block),
     STORY(reads_see_what_was_written_without_read_only),

@@ -29,10 +29,12 @@ is_fresh(const struct clocks *c, uint32_t replica)
 	       distance(c->readings[replica].own_offset_us, c->offset_us) <= STALE_US;
 }
 
+/* A delay changes no verdict: it neither refutes a clock nor confirms one that was found wrong. */
 static bool
 confirms(const struct clocks *c, const struct clocks_reading *r)
 {
-	uint64_t error_us = r->round_trip_us / 2;
+	bool doubtful = c->disagrees && r->round_trip_us > STALE_US;
+	uint64_t error_us = (doubtful ? STALE_US : r->round_trip_us) / 2;
 	return distance(r->offset_us + error_us, c->offset_us) <= AGREE_US + error_us;
 }
 

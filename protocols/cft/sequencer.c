@@ -39,6 +39,7 @@ struct sequencer {
 	uint64_t batches; /* of more than one */
 	uint64_t clients_apart;
 	uint64_t batch_count_max; /* that all take */
+	bool dropped;		  /* a request, because the time was unknown */
 	struct clocks clocks;
 	struct waiting waiting;
 	uint64_t alone[CLIENTS_MAX / 64]; /* clients whose requests wait with no others */
@@ -109,6 +110,8 @@ stamped(struct sequencer *s, uint8_t type, uint32_t body_size, struct outbox *ou
 		stamp.nonce = s->config.nonce;
 		clocks_probed(&s->clocks);
 	}
+	stamp.dropped = s->dropped && s->clocks.settled;
+	s->dropped &= !s->clocks.settled;
 	struct send *send = outbox_send(out, s->everybody);
 	uint8_t *body = outbox_write(out, send, &s->stamp, &letter);
 	memcpy(send->header->digest, &stamp, sizeof(stamp));
@@ -227,6 +230,7 @@ on_request(struct sequencer *s, const struct event *event, struct outbox *out)
 {
 	if ((event->message->header->view & REQUEST_TIMED) != 0) {
 		if (!s->clocks.settled) {
+			s->dropped = true;
 			if (s->open && s->clocks.probe_ns <= event->now_ns)
 				stamped(s, MESSAGE_TICK, 0, out);
 			return;

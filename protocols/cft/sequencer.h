@@ -32,7 +32,8 @@ struct sequencer_stamp {
 	uint64_t life;
 	uint64_t probe_ns; /* not 0: replicas answer with their clocks; see struct clocks_answer */
 	uint64_t nonce;
-	uint64_t deaf; /* 1: no request or SESSION has come for some ticks */
+	uint32_t deaf;	  /* 1: no request or SESSION has come for some ticks */
+	uint32_t dropped; /* 1: requests were dropped while the time was unknown; now it is known */
 };
 static_assert(sizeof(struct sequencer_stamp) == 32, "takes the digest's place");
 

@@ -51,6 +51,9 @@ agree(struct neobft_reports *reports, uint32_t faults, const struct event *event
 		replica_set replicas = i <= NEOBFT_OFFSET_MAX ? reports->fresh : reports->reporters;
 		reports->agreed[i] = highest(replicas, reports->values[i], quorum_weak(faults));
 	}
+	int64_t most_us = reports->agreed[reports->ahead ? NEOBFT_OFFSET_MIN : NEOBFT_OFFSET_MAX];
+	reports->ahead = quorum_count(reports->fresh) > 2 * faults &&
+			 own_offset_us(event) > most_us + BATCH_TIME_AHEAD_US;
 }
 
 void
@@ -97,7 +100,7 @@ neobft_reports_time_us(const struct neobft_reports *reports, const struct event 
 	int64_t own_us = (int64_t)event->wall_us;
 	check(reports->known);
 	/* Delays only widen this interval, so they never overrule a correct clock. */
-	if (own_us >= reports->agreed[NEOBFT_CLOCK_MIN] - BATCH_TIME_AHEAD_US &&
+	if (!reports->ahead && own_us >= reports->agreed[NEOBFT_CLOCK_MIN] - BATCH_TIME_AHEAD_US &&
 	    own_us <= now_us + reports->agreed[NEOBFT_OFFSET_MAX] + BATCH_TIME_AHEAD_US)
 		return event->wall_us;
 	return (uint64_t)(now_us + reports->agreed[NEOBFT_OFFSET_MIN]);

@@ -27,6 +27,7 @@ enum neobft_reported {
 /* All zero: no report yet. */
 struct neobft_reports {
 	bool known; /* 2f + 1 replicas have reported, so `agreed` is valid */
+	bool ahead; /* the local clock was found to be, so delays no longer speak for it */
 	replica_set reporters;
 	replica_set fresh; /* those that have reported since the last step of a local clock */
 	int64_t own_offsets_us[NEOBFT_REPORTS_MAX]; /* the sequencer's offset at each report */

@@ -88,8 +88,10 @@ neobft_source_ping(struct neobft *r, struct outbox *out)
 	for (uint32_t i = 0; i < r->me.config.sequencers_count; i++) {
 		struct source *s = &r->sources[i];
 		s->doubted = false;
+		/* The echo of an old TICK would confirm a clock that is ahead by its age. */
+		bool old = r->me.now_ns - s->heard_ns > r->me.config.view_timeout_ns;
 		if (r->tick >= s->ping_tick)
-			ping_send(r, i, s, out);
+			ping_send(r, i, old ? &(struct source){.life = s->life} : s, out);
 	}
 }
 

@@ -56,6 +56,8 @@ sequenced_on_stamp(struct vr *r, const struct event *event, struct outbox *out)
 	}
 	if (h->view != r->me.view || r->lost)
 		return false;
+	if (stamp->dropped != 0 && vr_leads(r))
+		requests_requeue(&r->requests);
 	if (needs_session) {
 		s->life = stamp->life;
 		s->sequencer = h->sender - r->me.config.replicas_count;

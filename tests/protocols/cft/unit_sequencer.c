@@ -207,8 +207,13 @@ static void
 a_batch_has_a_time(void)
 {
 	together(8);
+	struct message_header *h = incoming(replica, MESSAGE_REQUEST, PROOF_MAC, 8);
+	h->sender = 2;
+	h->seq = 1;
+	h->view = REQUEST_TIMED;
+	arrive(replica, 1000);
+	expect_nothing(replica);
 	/* A majority confirms the sequencer's clock. */
-	struct message_header *h;
 	const struct clocks_answer answer = {.sent_ns = 1000};
 	for (uint16_t sender = 1; sender <= 2; sender++) {
 		h = incoming(replica, MESSAGE_TICK, PROOF_NONE, 0);
@@ -230,6 +235,7 @@ a_batch_has_a_time(void)
 	    batch_time((const uint8_t *)(h + 1), h->size - (uint32_t)sizeof(*h));
 	CU_ASSERT_PTR_NOT_NULL_FATAL(time);
 	CU_ASSERT_EQUAL(time->us, 77);
+	CU_ASSERT_EQUAL(((const struct sequencer_stamp *)(const void *)h->digest)->dropped, 1);
 	expect_clients(1, (const uint16_t[]){1, 2}, 2);
 	/* It was for that batch. */
 	request(1, 2, 8);

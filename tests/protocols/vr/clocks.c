@@ -201,7 +201,49 @@ sequencers_host_has_a_wrong_clock(void)
 		    .expect = time_is_right});
 }
 
+/* NeoBFT's sequencer is node 6. Replica 3 returns from a partition. */
+static void
+old_tick_confirms_no_clock(void)
+{
+	struct fault planned[] = {
+	    during(FAULT_WALL_CLOCK, R(0) | R(6), 400 * MS, FAULT_NEVER),
+	    during(FAULT_ONE_WAY, R(3), 1000 * MS, 7000 * MS),
+	    during(FAULT_ONE_WAY, R(6), 1100 * MS, 8000 * MS),
+	};
+	planned[0].amount = 5000000;
+	planned[1].to = R(6);
+	planned[2].to = R(3);
+	tell((struct scenario){.story = "an old TICK confirms no clock",
+	    .mode = "neobft",
+	    .timed = true,
+	    .horizon_ns = 9000 * MS,
+	    PLANNED(planned),
+	    .settings = {.view_timeout_ns = 100 * MS}});
+}
+
+static void
+late_answer_confirms_no_clock(void)
+{
+	struct fault planned[] = {during(FAULT_WALL_CLOCK, R(0), 400 * MS, FAULT_NEVER)};
+	planned[0].amount = 5000000;
+	for (uint32_t i = 0; i < 2; i++)
+		tell((struct scenario){.story = "a late answer confirms no clock",
+		    .mode = i == 0 ? "vr" : "raft",
+		    .timed = true,
+		    .horizon_ns = 14000 * MS,
+		    PLANNED(planned),
+		    .settings = {.view_timeout_ns = 100 * MS},
+		    .rules = {{.type = i == 0 ? VR_PROBE : RAFT_PROBE,
+			.from = R(0),
+			.to = R(2),
+			.at_ns = 1000 * MS,
+			.act = SCENARIO_DELAY,
+			.amount = 6000 * MS}}});
+}
+
 static const struct unit_story stories[] = {
+    STORY(old_tick_confirms_no_clock),
+    STORY(late_answer_confirms_no_clock),
     STORY(sequencers_host_has_a_wrong_clock),
     STORY(one_wrong_clock),
     STORY(read_meets_a_clock_step),

@@ -64,8 +64,8 @@ leave_deadline(const struct zyzzyva *r)
 
 /*
  * "<I-HATE-THE-PRIMARY, v>" (3.2): one replica alone does not stop the others. It is
- * signed, for who has f + 1 and leaves shows them to all, who leave then, too: nobody
- * is ever alone in a higher view, from which there is no way back.
+ * signed, for who has f + 1 and leaves shows them to all, who leave then, too. If they
+ * do not, see rejoin_probe_quorum().
  */
 static void
 hate_send(struct zyzzyva *r, struct outbox *out)

@@ -108,19 +108,6 @@ rejoin_goal(const struct zyzzyva *r)
 
 /* ---- what the others do for it ----------------------------------------------------- */
 
-/*
- * Has a replica left this view that may have no HATEs to show? One that restarts from its disk has
- * lost them, and a primary that gives up never had any.
- */
-static bool
-leaver_is_unexplained(const struct zyzzyva *r)
-{
-	replica_set left = column_at_least(replica_asked(r), r->me.view + 1);
-	if (!r->me.config.durable)
-		left &= replica_bit(replica_primary(r, r->me.view));
-	return left != 0;
-}
-
 /* The highest wish that `count` replicas have, or a higher one; 0: there is none. */
 static uint64_t
 wish_of(const struct zyzzyva *r, uint32_t count)
@@ -159,7 +146,7 @@ rejoin_wish(struct zyzzyva *r, uint16_t peer, const struct status_body *b, bool 
 			r->told_until = wish;
 	}
 	/* One that has left the view has no objection to leaving it, whatever it was told. */
-	if (r->changes.next[peer].view > r->me.view && leaver_is_unexplained(r))
+	if (r->changes.next[peer].view > r->me.view)
 		wish = max_u64(wish, r->told_until);
 	/* A replay takes no wish back, or it would restart the primary's timer. */
 	if (!newest)
@@ -192,7 +179,7 @@ rejoin_wish_own(struct zyzzyva *r, uint64_t seq)
 void
 rejoin_probe_quorum(struct zyzzyva *r)
 {
-	if (leaver_is_unexplained(r))
+	if (column_at_least(replica_asked(r), r->me.view + 1) != 0)
 		rejoin_wish_own(r, r->stable + r->window_log + r->interval);
 }
 

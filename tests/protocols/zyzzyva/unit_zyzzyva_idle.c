@@ -509,7 +509,63 @@ adopted_history_survives_a_restart(void)
 	CU_ASSERT_EQUAL(replica(VICTIM)->certified, CHAIN_MAX);
 }
 
+/* The others certify the write. One of them stops, so the client needs the leaver. */
+static void
+leaver_is_needed(uint16_t leaver, uint16_t stopped)
+{
+	rig.cut_off = replica_bit(leaver);
+	rig.lossy = 1ull << ZYZZYVA_HATE;
+	request_repeat(0xf & ~(1u << leaver), 2);
+	rig_wait(2 * ZYZZYVA_TICKS_PER_TIMEOUT);
+	CU_ASSERT_EQUAL_FATAL(replica(2)->me.view, 0);
+	CU_ASSERT_EQUAL_FATAL(replica(2)->certified, 1);
+	rig.cut_off = replica_bit(stopped);
+	rig.lossy = 0;
+	request_repeat(0xf & ~(1u << stopped), 80);
+	CU_ASSERT_TRUE(replica(leaver)->active);
+	CU_ASSERT_EQUAL(rig.nodes[leaver].written, 1);
+}
+
+static void
+hates_gather(uint64_t haters)
+{
+	rig_open(1, false);
+	rig.cut_off = 0xf;
+	rig_request(haters);
+	rig_wait(ZYZZYVA_TICKS_PER_TIMEOUT + 2);
+}
+
+static void
+former_haters_follow_a_leaver(void)
+{
+	hates_gather(0xc);
+	rig_give(1, rig.nodes[2].last[ZYZZYVA_HATE]);
+	rig_give(1, rig.nodes[3].last[ZYZZYVA_HATE]);
+	CU_ASSERT_EQUAL_FATAL(replica(1)->me.view, 1);
+	leaver_is_needed(1, 0);
+}
+
+static void
+leaver_two_views_ahead_is_followed(void)
+{
+	struct signed_copy pom[2];
+	hates_gather(0x8);
+	rig_give(3, packet_as(1, rig.nodes[3].last[ZYZZYVA_HATE]));
+	for (uint8_t i = 0; i < 2; i++) {
+		struct commit_head head = {.view = 1, .seq = 1, .history32 = {1, i}};
+		statement_header(&rig.config, &head, 1, &pom[i].header);
+		toy_proof(1, &pom[i].header, pom[i].signature64, SIGNATURE_SIZE);
+	}
+	struct draft draft = {
+	    .type = ZYZZYVA_POM, .view = 1, .seq = 1, .body_size = sizeof(pom), .body = pom};
+	rig_give(3, packet_forge(1, draft));
+	CU_ASSERT_EQUAL_FATAL(replica(3)->me.view, 2);
+	leaver_is_needed(3, 1);
+}
+
 static const struct unit_story stories[] = {
+    {"former haters follow a leaver", former_haters_follow_a_leaver},
+    {"a leaver two views ahead is followed", leaver_two_views_ahead_is_followed},
     {"each overdue repeat is relayed", each_overdue_repeat_is_relayed},
     {"a replica that has left the view relays", lone_leaver_relays},
     {"relays are bounded", relays_are_bounded},

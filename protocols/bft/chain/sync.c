@@ -70,14 +70,13 @@ status_send(struct chain *r, struct outbox *out)
 
 /*
  * The peer has our highest QC, lacks a commit, and has given the view up. Perhaps nobody can show
- * it the deciding QC any more. Where writes need q replies, the chain goes on until it commits,
- * too.
+ * it the deciding QC any more. Clients may need its reply, so the chain goes on until it commits.
  */
 static bool
 needs_another_commit(const struct chain *r, uint32_t peer, const struct chain_status *status)
 {
-	return r->me.config.reads && status->committed < r->committed &&
-	       status->high == r->high.head.view && r->timeouts[peer].entry.header.view == r->view;
+	return status->committed < r->committed && status->high == r->high.head.view &&
+	       r->timeouts[peer].entry.header.view == r->view;
 }
 
 /*

@@ -427,7 +427,103 @@ replayed_status_hides_no_checkpoint(void)
 	    }});
 }
 
+static uint64_t phases; /* 3 or 2 */
+
+/* Replica 0, the witness, leads this view of the instance. */
+static uint64_t
+split_view(uint32_t instance)
+{
+	return 32 - instance;
+}
+
+static uint16_t
+split_laggard(uint32_t instance)
+{
+	return instance == 0 ? 3 : 1;
+}
+
+static bool
+split_is_lost(struct sim *sim, const struct message_header *h, uint16_t to)
+{
+	if (h->type == MESSAGE_REQUEST || to >= 4)
+		return false;
+	uint64_t d = split_view(h->instance);
+	uint16_t laggard = split_laggard(h->instance);
+	if (h->type == HOTSTUFF_PROPOSAL) {
+		/* After five failed views the first block is empty. */
+		bool fails =
+		    h->view <= 5 || (h->view <= d - phases && (d - phases - h->view) % 2 == 0);
+		return fails || h->view == d + 2 || (h->view == d && to == laggard);
+	}
+	if (h->sender != 0)
+		return h->type == HOTSTUFF_TIMEOUT && h->view == d && h->sender == laggard &&
+		       to == 0;
+	if (h->view < d)
+		return false;
+	bool later = true;
+	for (uint16_t i = 1; i < 4; i++) {
+		const struct chain *r = node_machine(&sim->nodes[i], h->instance);
+		later &= r->high.head.view > d;
+	}
+	return h->type != CHAIN_CERTIFICATE || to == laggard || !later;
+}
+
+static bool
+split_is_reached(struct sim *sim)
+{
+	bool all = true;
+	for (uint32_t k = 0; k < 2; k++) {
+		for (uint16_t i = 0; i < 4; i++) {
+			if (!sim->nodes[i].up)
+				return false;
+			struct chain *r = node_machine(&sim->nodes[i], k);
+			r->backoff.doublings = 0;
+			if (r->view == split_view(k) + 2 && i != split_laggard(k))
+				r->timer_ns = r->me.now_ns;
+			all &= (r->committed == 0) == (i == split_laggard(k));
+		}
+	}
+	return all;
+}
+
+static void
+laggards_of_two_instances_get_their_commits(void)
+{
+	static const char *const modes[] = {"hotstuff", "hotstuff2"};
+	for (uint32_t i = 0; i < 2; i++) {
+		phases = 3 - i;
+		struct scenario s = {.mode = modes[i],
+		    .clients = 2,
+		    .instances = 2,
+		    .operations = 200,
+		    .horizon_ns = 500 * MS,
+		    .answered_ns = 5000 * MS,
+		    .lost = R(0),
+		    .views_max = 100000,
+		    .timeouts_max = 1000,
+		    .settings = {.view_timeout_ns = 4 * MS, .checkpoint_interval = 16},
+		    .rules = {
+			{.when = split_is_reached, CRASH_FOR_GOOD(R(0))},
+			{.type = MESSAGE_REPLY,
+			    .from = R(0),
+			    .optional = true,
+			    .act = SCENARIO_DROP},
+			{.from = REPLICAS,
+			    .to = REPLICAS,
+			    .like = split_is_lost,
+			    .until = 1,
+			    .act = SCENARIO_DROP},
+		    }};
+		struct sim_report report;
+		scenario_run(&s, 1U, getenv("OSKR_SCENARIO") != NULL ? stdout : NULL, &report);
+		CU_ASSERT_FALSE(report.failed);
+		if (report.failed)
+			printf("\n    %s, seed %u: %s\n", s.mode, 1U, report.violation);
+	}
+}
+
 static const struct unit_story stories[] = {
+    STORY(laggards_of_two_instances_get_their_commits),
     STORY(replayed_status_hides_no_checkpoint),
     STORY(replay_executes_what_waited_for_an_idle_instance),
     STORY(answer_waits_for_a_fetched_block),

@@ -49,6 +49,8 @@ autobahn_tick(struct autobahn *r, struct outbox *out)
 		    r->me.now_ns - r->peers[i].heard_ns > config->view_timeout_ns)
 			r->absent |= replica_bit(i);
 	}
+	r->slow =
+	    column_at_least(COLUMN_OF(r->peers, slow_ns, config->replicas_count), r->me.now_ns + 1);
 	heartbeat_tick(&r->heartbeat,
 	    &(struct heartbeat_status){0, r->recovering, r->committed != r->tick_committed}, out);
 	r->tick_committed = r->committed;

@@ -76,6 +76,9 @@ struct autobahn_peer {
 	uint64_t floor;	     /* by its FLOOR; 0: it has not answered */
 	uint64_t serve_next; /* slots that it fetches */
 	uint64_t serve_end;
+	uint64_t slot_ns;	       /* the mean time of the slots that it leads first */
+	uint64_t excess_ns;	       /* by how much they have lately exceeded the others' */
+	uint64_t slow_ns;	       /* until then it is skipped as a slow leader */
 	struct fetch_budget reminders; /* COMMITs in answer to its TIMEOUTs */
 };
 
@@ -97,6 +100,7 @@ struct autobahn {
 
 	struct autobahn_peer *peers;
 	replica_set absent; /* silent for a view timeout, recovering, or about to stop */
+	replica_set slow;   /* leaders whose `slow_ns` has not passed */
 	replica_set serving;
 	struct fetcher fetcher;
 	struct fetch_want want;
@@ -146,6 +150,8 @@ static inline replica_set
 skipped_of(const struct autobahn *r)
 {
 	replica_set set = r->absent | r->heartbeat.slow;
+	if (set_count(set | r->slow) <= r->me.config.faults)
+		return set | r->slow;
 	set = set_count(set) <= r->me.config.faults ? set : r->absent;
 	return set_count(set) <= r->me.config.faults ? set : 0;
 }

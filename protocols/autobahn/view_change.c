@@ -2,7 +2,13 @@
 /* Timeouts, and what a new view must propose (section 5.3). See replica.h. One core. */
 #include "protocols/autobahn/replica.h"
 
-enum { WARY_TIMEOUTS_MAX = 64 };
+enum {
+	WARY_TIMEOUTS_MAX = 64,
+	SLOW_FACTOR = 3,	  /* times the usual slot: what a leader may take */
+	SLOW_SLACK_NS = 500000,	  /* and on top, for a busy host */
+	SLOW_EXCESS_TIMEOUTS = 2, /* that it may waste beyond that */
+	SLOW_SKIP_TIMEOUTS = 64,
+};
 
 /* ---- Leaving a view ------------------------------------------------------------------------ */
 
@@ -14,12 +20,35 @@ autobahn_doublings(const struct autobahn *r, const struct instance *in)
 	return max_u32(r->doublings, (uint32_t)min_u64(doublings, BACKOFF_DOUBLINGS_MAX));
 }
 
+/* A leader that stays just inside the timeout would hold up every n-th slot. */
+static void
+leader_judge(struct autobahn *r, const struct instance *in)
+{
+	const struct protocol_config *config = &r->me.config;
+	uint16_t leader = leader_of(r, autobahn_first_view(config, in->slot));
+	struct autobahn_peer *peer = &r->peers[leader];
+	if (set_has(skipped_of(r), leader))
+		return;
+	/* One outage makes no leader slow. */
+	uint64_t taken_ns = min_u64(r->me.now_ns - in->waiting_ns, config->view_timeout_ns / 2);
+	peer->slot_ns += taken_ns / 4 - peer->slot_ns / 4;
+	uint64_t usual_ns = column_reached_by(
+	    COLUMN_OF(r->peers, slot_ns, config->replicas_count), quorum_weak(config->faults));
+	uint64_t limit_ns = SLOW_FACTOR * usual_ns + SLOW_SLACK_NS + 2 * config->round_trip_ns;
+	peer->excess_ns = max_u64(peer->excess_ns + taken_ns, limit_ns) - limit_ns;
+	if (peer->excess_ns < SLOW_EXCESS_TIMEOUTS * config->view_timeout_ns)
+		return;
+	peer->excess_ns = 0;
+	peer->slow_ns = r->me.now_ns + SLOW_SKIP_TIMEOUTS * config->view_timeout_ns;
+}
+
 void
 autobahn_timeout_learn(struct autobahn *r, const struct instance *in)
 {
 	uint32_t most = autobahn_doublings(r, in);
 	if (in->waiting_ns == TIME_NEVER)
 		return;
+	leader_judge(r, in);
 	uint64_t needed_ns = 2 * (r->me.now_ns - in->waiting_ns);
 	r->doublings -= r->doublings > 0;
 	while (r->doublings < most &&

@@ -5,3 +5,7 @@ protocol_mutants += {
   'rules_autobahn': files('unit_rules_autobahn.c'),
 }
 attacked_modes += ['autobahn']
+# Its proposals take 90 % of the timeout.
+test('autobahn_slow_leader', sim_here,
+  args: ['-m', 'autobahn', '--faults', 'attacks', '--seed', '24'],
+  suite: ['sim', 'simulated'], timeout: 300, env: untouched)

@@ -6,10 +6,11 @@
  * A claimant's commits free its allowance. A claim therefore counts only after the same commits, or
  * it could take the room of an earlier block that those commits need.
  */
-void
+bool
 accept_count(struct dag_block *b, uint16_t peer, const struct mysticeti_vote *vote, uint64_t slot)
 {
-	bool early = b->batch_size > 0 && vote->slot > slot && RULE(MYSTICETI_CLAIMS_EARLY);
+	bool early = vote->claimant == peer && b->batch_size > 0 && vote->slot > slot &&
+		     RULE(MYSTICETI_CLAIMS_EARLY);
 	b->contested = true;
 	if (vote->level >= MYSTICETI_ECHOED)
 		b->echoes |= replica_bit(peer);
@@ -17,6 +18,8 @@ accept_count(struct dag_block *b, uint16_t peer, const struct mysticeti_vote *vo
 		b->readies |= replica_bit(peer);
 	if (vote->claimant == peer && !early)
 		b->claims |= replica_bit(peer);
+	b->early |= early;
+	return !early;
 }
 
 /* The first of `replicas` in whose allowance the block fits. */
@@ -61,6 +64,9 @@ votes_judge(struct dag *d, struct dag_block *b)
 	if (set_count(b->echoes | b->readies) >= d->me->quorum ||
 	    (set_count(b->readies) > d->me->config.faults && RULE(MYSTICETI_READY_ALONE)))
 		dag_raise(d, b, MYSTICETI_READY);
+	if (!RULE(MYSTICETI_QUOTAS_LOCAL) && dag_is_chargeable(d, b) &&
+	    *dag_batches(d, d->me->config.self, b->author) >= DAG_ALLOWANCE)
+		return;
 	if (set_count(b->readies) >= (RULE(MYSTICETI_CITED_SUFFICES) ? d->me->quorum : 2))
 		dag_raise(d, b, MYSTICETI_ACCEPTED);
 }

@@ -29,8 +29,8 @@ enum accept_rights { ACCEPT_RESTORES, ACCEPT_CLAIMS, ACCEPT_VOTES };
 
 /* One step for the lowest pending block that allows it. `slot` is the last committed one. */
 struct accept_step accept_next(struct dag *d, uint64_t slot, enum accept_rights rights);
-/* Counts a peer's vote on a pending block. */
-void accept_count(
+/* Counts a peer's vote on a pending block. False: its claim needs commits beyond `slot`. */
+bool accept_count(
     struct dag_block *b, uint16_t peer, const struct mysticeti_vote *vote, uint64_t slot);
 
 #endif

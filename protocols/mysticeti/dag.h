@@ -39,6 +39,7 @@ struct dag_block {
 	uint64_t ask_ns;  /* when its missing ancestors or votes are asked for next */
 	uint64_t tell_ns; /* until then, those in `told` get no further answer */
 	uint64_t slot;	  /* see struct mysticeti_vote */
+	uint64_t tick;	  /* of its arrival */
 	uint32_t batch_size;
 	uint32_t memo; /* for the commit rule; 0 at first */
 	uint16_t author;
@@ -53,6 +54,7 @@ struct dag_block {
 	bool charged;	/* its batch counts against the claimant's allowance */
 	bool contested; /* some replica needs votes on it */
 	bool polled;	/* this replica has asked for them */
+	bool early;	/* a claim on it needs commits that this replica lacks */
 	bool journaled;
 	bool promised;	   /* messages wait until its level is on disk */
 	bool unsynced;	   /* an own block that a power cut could still undo */

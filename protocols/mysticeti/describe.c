@@ -24,6 +24,8 @@ static const struct protocol_rule rules[] = {
     MUTANT(MYSTICETI_REPLAY_CLAIMS, "--search"),
     MUTANT(MYSTICETI_WAITS_BEHIND, "--search"),
     MUTANT(MYSTICETI_CITES_FIRST_TWIN, "--search"),
+    MUTANT(MYSTICETI_COMMITS_PRIVATE, "--search"),
+    MUTANT(MYSTICETI_QUOTAS_LOCAL, "--search"),
     {0},
 };
 

@@ -89,6 +89,8 @@ enum mysticeti_mutant {
 	MYSTICETI_REPLAY_CLAIMS,    /* replay claims a block that was only echoed */
 	MYSTICETI_WAITS_BEHIND,	    /* f + 1 authors in the next round do not end a wait */
 	MYSTICETI_CITES_FIRST_TWIN, /* of twins, the first is cited even if only another votes */
+	MYSTICETI_COMMITS_PRIVATE,  /* the blocks behind a commit are named only once rounds stop */
+	MYSTICETI_QUOTAS_LOCAL,	    /* no batch is accepted beyond the own allowance */
 };
 
 extern const struct machine mysticeti_replica;

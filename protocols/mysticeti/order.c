@@ -101,6 +101,7 @@ commit_take(struct mysticeti *r, const struct rule_commit *commit)
 		r->order.cursor.depths[author] = (uint8_t)min_u64(last - floors[author], DAG_DEPTH);
 	r->own.outdated = true;
 	r->may_accept = d->pending_count > 0;
+	mysticeti_claims_ask(r);
 }
 
 static bool
@@ -193,14 +194,15 @@ deliver(struct mysticeti *r, struct outbox *out)
 
 /*
  * True: it has written a record or a vote. A block binds nobody until it is cited or voted on.
- * While the order is blocked, allowances are full for that reason alone, so votes wait.
+ * While the order is blocked, allowances are full for that reason alone, so votes wait a tick.
  */
 static bool
 accept_try(struct mysticeti *r, struct outbox *out)
 {
 	uint64_t top = r->dag.top;
-	enum accept_rights rights =
-	    !order_is_blocked(r) || r->dag.stuck > 0 ? ACCEPT_VOTES : ACCEPT_CLAIMS;
+	enum accept_rights rights = !order_is_blocked(r) || r->dag.stuck > 0 || r->repair.blocked
+					? ACCEPT_VOTES
+					: ACCEPT_CLAIMS;
 	struct accept_step step =
 	    accept_next(&r->dag, r->order.cursor.slot, r->begun ? rights : ACCEPT_RESTORES);
 	struct dag_block *b = step.block;

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * Repair is pulled. A replica fetches what its pending blocks cite, the last block that a STATUS
- * names, whole rounds if it is far behind, and a state if those are gone. See replica.h. One core.
+ * names, the blocks behind a peer's commits and votes, whole rounds if it is far behind, and a
+ * state if those are gone. See replica.h. One core.
  */
 #include "engine/base/random.h"
 #include "protocols/mysticeti/replica.h"
@@ -21,6 +22,32 @@ static uint64_t
 retry_ns(const struct mysticeti *r)
 {
 	return fetch_wait_ns(&r->me, RETRY_DOUBLINGS);
+}
+
+/* For so long a missing block may still be on its way: a round on full uplinks takes ticks. */
+static uint32_t
+transit_ticks(const struct mysticeti *r)
+{
+	return IDLE_TICKS - 1 + 2 * r->repair.round_ticks;
+}
+
+static void
+status_send(const struct mysticeti *r, replica_set to, struct outbox *out)
+{
+	const struct mysticeti_status status = {
+	    .slot = r->order.cursor.slot,
+	    .stable = r->checkpoints.stable,
+	    .nonce = r->restart.recovering && r->restart.floor == 0 ? r->restart.nonce : 0,
+	    .floor = r->restart.recovering ? r->restart.floor : 0,
+	};
+	const struct draft draft = {.type = MYSTICETI_STATUS,
+	    .flags = SEND_FREE,
+	    .body_size = sizeof(status),
+	    .view = r->dag.authors[r->me.config.self].latest,
+	    .seq = r->me.wall_us,
+	    .body = &status};
+	if (to != 0)
+		member_send(&r->me, to, &draft, out);
 }
 
 static struct ask *
@@ -103,6 +130,17 @@ twin_expose(struct mysticeti *r, const struct dag_block *b, struct outbox *out)
 	r->peers[b->author].exposed = true;
 }
 
+static struct name *
+name_find(struct peer *peer, struct dag_ref ref)
+{
+	for (struct name *name = peer->names; name < peer->names + peer->names_count; name++) {
+		if (name->round == ref.round && name->author == ref.author &&
+		    digest_equal(name->digest32, ref.digest32))
+			return name;
+	}
+	return NULL;
+}
+
 void
 mysticeti_on_block(struct mysticeti *r, const struct message *m, struct outbox *out)
 {
@@ -114,6 +152,14 @@ mysticeti_on_block(struct mysticeti *r, const struct message *m, struct outbox *
 	if (b == NULL)
 		return;
 	twin_expose(r, b, out);
+	b->tick = r->repair.ticks;
+	for (uint16_t i = 0; i < r->dag.n; i++) {
+		const struct name *name = name_find(&r->peers[i], ref);
+		if (name == NULL)
+			continue;
+		b->contested |= name->contested;
+		r->repair.sweep_ns = 0;
+	}
 	b->ask_ns = r->me.now_ns + config->round_trip_ns + config->view_timeout_ns / GRACE_PART;
 	struct dag_ref any = {ref.round, ref.author, NULL};
 	if (was_asked(r, ref) || was_asked(r, any))
@@ -286,12 +332,73 @@ is_dormant(const struct mysticeti *r, const struct dag_block *b)
 	       r->dag.stuck == 0 && (r->repair.ticks + b->round) % DORMANT_TICKS != 0;
 }
 
-/* One FETCH or VOTE per step: the timer stays due until none is left. */
+/* One at a time from each peer, so no liar holds up another's. True: a FETCH was sent. */
+static bool
+names_fetch(struct mysticeti *r, uint16_t from, struct outbox *out)
+{
+	struct dag *d = &r->dag;
+	struct peer *peer = &r->peers[from];
+	while (peer->names_count > 0) {
+		struct dag_ref ref = {
+		    peer->names->round, peer->names->author, peer->names->digest32};
+		dag_back(d, ref, from);
+		if (is_missing(d, ref) && peer->name_ns == 0) {
+			/* A large block may be slow, so this grows with the stall. */
+			peer->name_ns =
+			    r->me.now_ns + retry_ns(r) * (1 + d->stuck / MYSTICETI_TICKS / d->n);
+			return fetch_send(r, ref, from, out);
+		}
+		if (is_missing(d, ref) && r->me.now_ns < peer->name_ns)
+			break;
+		memmove(peer->names, peer->names + 1, --peer->names_count * sizeof(*peer->names));
+		peer->name_ns = 0;
+		r->may_accept = true;
+	}
+	return false;
+}
+
+/* Names every accepted block of the owed rounds, lowest first. True: a HAVE was sent. */
+static bool
+have_send(struct mysticeti *r, uint16_t to, struct outbox *out)
+{
+	const struct dag *d = &r->dag;
+	struct peer *peer = &r->peers[to];
+	if (peer->have.round >= peer->have.end || dag_authors(d, peer->have.round) == 0) {
+		peer->have.end = 0;
+		return false;
+	}
+	const struct draft draft = {.type = MYSTICETI_HAVE,
+	    .flags = SEND_FREE,
+	    .body_size = 32U * d->n,
+	    .seq = peer->have.seq,
+	    .view = peer->have.round};
+	uint8_t *body = member_send(&r->me, replica_bit(to), &draft, out);
+	bool more = false;
+	memset(body, 0, draft.body_size);
+	for (uint16_t author = 0; author < d->n; author++) {
+		const struct dag_block *b = dag_first(d, draft.view, author);
+		for (uint32_t i = 0; b != NULL && i < peer->have.twin; i++)
+			b = dag_twin(b);
+		if (b == NULL)
+			continue;
+		memcpy(body + 32UL * author, b->message->digest, 32);
+		more |= dag_twin(b) != NULL;
+	}
+	peer->have.twin = more ? peer->have.twin + 1 : 0;
+	peer->have.round += !more;
+	return true;
+}
+
+/* One message per step: the timer stays due until none is left. */
 void
 mysticeti_sweep(struct mysticeti *r, struct outbox *out)
 {
 	const struct dag *d = &r->dag;
 	uint64_t next_ns = TIME_NEVER;
+	for (uint16_t i = 0; i < d->n; i++) {
+		if (names_fetch(r, i, out) || have_send(r, i, out))
+			return;
+	}
 	for (uint32_t i = 0; i < d->pending_count && d->pending[i]->round <= d->top + DAG_NEAR;
 	     i++) {
 		struct dag_block *b = d->pending[i];
@@ -329,68 +436,91 @@ goal_raise(
 }
 
 /*
- * That round may be impossible: its blocks may need the allowances that the commit frees. So
- * whoever is ahead names the deciding blocks, a random round at a time.
+ * Liars can keep that round from deciding, and its blocks may need the allowances that the commit
+ * frees. So whoever is ahead names its blocks: at once if a claim needs the commit, and otherwise
+ * once the peer has stalled. A replayed STATUS must not restart that wait.
  */
 static void
-have_send(const struct mysticeti *r, const struct message_header *status, uint64_t slot,
-    struct outbox *out)
+haves_owe(struct mysticeti *r, const struct message_header *status, uint64_t slot)
 {
-	const struct dag *d = &r->dag;
-	uint64_t committed = slot / mysticeti_leaders(&r->me.config);
-	if (slot >= r->order.cursor.slot || committed >= d->high ||
-	    r->repair.quiet < MYSTICETI_TICKS + 2 * r->repair.round_ticks)
-		return;
-	struct random random;
-	random_init(&random, r->me.now_ns, status->sender);
-	const struct draft draft = {.type = MYSTICETI_HAVE,
-	    .flags = SEND_FREE,
-	    .body_size = 32U * d->n,
-	    .seq = status->seq,
-	    .view = d->high - random_below(&random, d->high - committed)};
-	uint8_t *body = member_send(&r->me, replica_bit(status->sender), &draft, out);
-	memset(body, 0, draft.body_size);
-	for (uint16_t author = 0; author < d->n; author++) {
-		const struct dag_block *b = dag_first(d, draft.view, author);
-		for (uint32_t twins = 1; b != NULL; b = dag_twin(b), twins++) {
-			if (random_below(&random, twins) == 0)
-				memcpy(body + 32UL * author, b->message->digest, 32);
-		}
+	struct peer *peer = &r->peers[status->sender];
+	bool behind = slot < r->order.cursor.slot;
+	bool newest = status->seq == peer->share.number;
+	if (newest && (slot != peer->slot || peer->lag_tick == 0)) {
+		peer->slot = slot;
+		peer->lag_tick = behind ? r->repair.ticks + transit_ticks(r) : 0;
 	}
+	bool due = RULE(MYSTICETI_COMMITS_PRIVATE)
+		       ? slot < r->repair.claimed || r->repair.ticks >= peer->lag_tick
+		       : r->repair.quiet >= MYSTICETI_TICKS + 2 * r->repair.round_ticks;
+	if (!behind || !due || (!newest && peer->have.end != 0))
+		return;
+	peer->have.seq = status->seq;
+	peer->have.round = slot / mysticeti_leaders(&r->me.config) + 1;
+	peer->have.end = peer->have.round + dag_rounds_max(&r->me.config) + 1;
+	peer->have.twin = 0;
+	r->repair.sweep_ns = 0;
 }
 
-/* The peer has accepted this block. Of those that are missing, one is fetched at a time. */
+/* Retries may all go to liars, or be dormant. So a live peer is asked again for what it backs. */
 static void
-named_take(struct mysticeti *r, struct dag_ref ref, uint16_t sender, struct outbox *out)
+backer_retry(struct mysticeti *r, uint16_t backer)
+{
+	const struct dag *d = &r->dag;
+	bool any = false;
+	if (r->repair.ticks < r->peers[backer].retry_tick)
+		return;
+	for (uint32_t i = 0; i < d->pending_count; i++) {
+		struct dag_block *b = d->pending[i];
+		if (!set_has(b->backers, backer) || r->repair.ticks <= b->tick + transit_ticks(r))
+			continue;
+		b->asked &= ~replica_bit(backer);
+		b->asks = (uint16_t)min_u32(b->asks, 2 * ASK_DOUBLINGS - 1);
+		any = true;
+	}
+	if (!any)
+		return;
+	for (uint32_t i = 0; i < MYSTICETI_ASKS_PER_REPLICA * d->n; i++)
+		r->repair.asks[i].backers &= ~replica_bit(backer);
+	r->peers[backer].retry_tick = r->repair.ticks + transit_ticks(r);
+}
+
+/* The sender of a HAVE or VOTE has accepted this block. */
+static void
+name_take(struct mysticeti *r, struct dag_ref ref, const struct message_header *h)
 {
 	struct dag *d = &r->dag;
-	struct peer *peer = &r->peers[sender];
+	struct peer *peer = &r->peers[h->sender];
 	if (digest_is_zero(ref.digest32) || dag_is_obsolete(d, ref) || ref.round > d->top + 1)
 		return;
-	if (dag_find(d, ref) == NULL) {
-		if (r->me.now_ns < peer->have_ns || !fetch_send(r, ref, sender, out))
-			return;
-		/* A large block may be slow, so this grows with the stall. */
-		peer->have_ns =
-		    r->me.now_ns + retry_ns(r) * (1 + d->stuck / MYSTICETI_TICKS / d->n);
+	r->repair.sweep_ns = 0;
+	if (dag_find(d, ref) != NULL) {
+		dag_back(d, ref, h->sender);
+		r->may_accept = true;
+		return;
 	}
-	dag_back(d, ref, sender);
-	r->may_accept = true;
+	struct name *name = name_find(peer, ref);
+	if (name == NULL && peer->names_count < MYSTICETI_NAMES) {
+		name = &peer->names[peer->names_count++];
+		*name = (struct name){.round = ref.round, .author = ref.author};
+		memcpy(name->digest32, ref.digest32, sizeof(name->digest32));
+	}
+	if (name != NULL)
+		name->contested |= h->type == MYSTICETI_VOTE;
 }
 
 void
-mysticeti_on_have(struct mysticeti *r, const struct message *m, struct outbox *out)
+mysticeti_on_have(struct mysticeti *r, const struct message *m)
 {
 	struct dag *d = &r->dag;
 	const struct message_header *h = m->header;
 	/* A replayed one may name a block that its sender has lost since. */
 	bool fresh = r->me.wall_us - h->seq <= 2 * retry_ns(r) * MYSTICETI_TICKS / 1000;
-	if (r->repair.quiet == 0 || !fresh)
+	if (!fresh)
 		return;
 	for (uint32_t i = 0; i < d->n; i++) {
 		uint16_t author = (uint16_t)((random_mix(r->me.now_ns) + i) % d->n);
-		named_take(
-		    r, (struct dag_ref){h->view, author, m->body + 32UL * author}, h->sender, out);
+		name_take(r, (struct dag_ref){h->view, author, m->body + 32UL * author}, h);
 	}
 }
 
@@ -405,6 +535,8 @@ mysticeti_vote(
 		vote.level = (uint16_t)min_u32(vote.level, MYSTICETI_READY);
 	if (!dag_is_claimed(&r->dag, b))
 		vote.claimant = MYSTICETI_NOBODY;
+	else if (b->batch_size > 0)
+		r->repair.claimed = max_u64(r->repair.claimed, b->slot);
 	if (asks) {
 		b->ask_ns = r->me.now_ns +
 			    (b->asks == 0 ? fetch_wait_ns(&r->me, 0) : retry_ns(r) << b->asks / 2);
@@ -420,6 +552,27 @@ mysticeti_vote(
 	member_send(&r->me, to, &draft, out);
 }
 
+/* A claim needs its commits as a block needs its ancestors, so they are asked for at once. */
+static void
+commits_ask(struct mysticeti *r, uint16_t claimant, struct outbox *out)
+{
+	if (r->me.now_ns < r->peers[claimant].status_ns || order_is_blocked(r))
+		return;
+	r->peers[claimant].status_ns = r->me.now_ns + fetch_wait_ns(&r->me, 0);
+	status_send(r, replica_bit(claimant), out);
+}
+
+void
+mysticeti_claims_ask(struct mysticeti *r)
+{
+	for (uint32_t i = 0; i < r->dag.pending_count; i++) {
+		struct dag_block *b = r->dag.pending[i];
+		if (b->early && b->polled)
+			r->repair.sweep_ns = b->ask_ns = b->asks = 0;
+		b->early = false;
+	}
+}
+
 /* Who has accepted a block answers to all, so that those who lack it fetch it and vote, too. */
 void
 mysticeti_on_vote(struct mysticeti *r, const struct message *m, struct outbox *out)
@@ -432,9 +585,10 @@ mysticeti_on_vote(struct mysticeti *r, const struct message *m, struct outbox *o
 	struct dag_ref ref = {h->view, vote.author, vote.digest32};
 	struct dag_block *b = dag_find(&r->dag, ref);
 	if (vote.level == MYSTICETI_ACCEPTED)
-		named_take(r, ref, h->sender, out);
+		name_take(r, ref, h);
 	if (b != NULL && !b->accepted) {
-		accept_count(b, h->sender, &vote, r->order.cursor.slot);
+		if (!accept_count(b, h->sender, &vote, r->order.cursor.slot))
+			commits_ask(r, h->sender, out);
 		r->may_accept = true;
 	}
 	if (b == NULL || b->level == MYSTICETI_UNVOTED || vote.asks == 0)
@@ -463,7 +617,8 @@ mysticeti_on_status(struct mysticeti *r, const struct message *m, struct outbox 
 		return;
 	peer->round = max_u64(peer->round, h->view);
 	goal_raise(r, h, &status);
-	have_send(r, h, status.slot, out);
+	haves_owe(r, h, status.slot);
+	backer_retry(r, h->sender);
 	if (status.stable < checkpoints_voted(&r->checkpoints))
 		checkpoints_answer(&r->checkpoints, replica_bit(h->sender), out);
 	if (status.nonce != 0 && !r->restart.recovering)
@@ -474,25 +629,6 @@ mysticeti_on_status(struct mysticeti *r, const struct message *m, struct outbox 
 	    dag_find(&r->dag, last) == NULL)
 		(void)fetch_send(r, last, h->sender, out);
 	peer->announced = max_u64(peer->announced, h->view);
-}
-
-static void
-status_send(const struct mysticeti *r, struct outbox *out)
-{
-	const struct mysticeti_status status = {
-	    .slot = r->order.cursor.slot,
-	    .stable = r->checkpoints.stable,
-	    .nonce = r->restart.recovering && r->restart.floor == 0 ? r->restart.nonce : 0,
-	    .floor = r->restart.recovering ? r->restart.floor : 0,
-	};
-	const struct draft draft = {.type = MYSTICETI_STATUS,
-	    .flags = SEND_FREE,
-	    .body_size = sizeof(status),
-	    .view = r->dag.authors[r->me.config.self].latest,
-	    .seq = r->me.wall_us,
-	    .body = &status};
-	if (r->dag.n > 1)
-		member_send(&r->me, member_others(&r->me), &draft, out);
 }
 
 /* Peers keep an interval below their stable checkpoint. Within that, blocks get more time. */
@@ -537,6 +673,7 @@ mysticeti_tick(struct mysticeti *r, struct outbox *out)
 	bool amiss =
 	    d->stuck > min_u32(patience, 2 * r->repair.round_ticks) || r->restart.recovering;
 	if (r->repair.ticks++ % (IDLE_TICKS + 2 * patience) == 0 || amiss)
-		status_send(r, out);
+		status_send(r, member_others(&r->me), out);
+	r->repair.blocked = order_is_blocked(r) && r->order.executed == r->repair.executed;
 	state_consider(r, out);
 }

@@ -115,7 +115,7 @@ tick(struct mysticeti *r, struct outbox *out)
 	ROW(MYSTICETI_FLOOR, "FLOOR", FROM_PEER, 0, r->restart.recovering, \
 	    mysticeti_on_floor(r, h), IGNORED) \
 	ROW(MYSTICETI_HAVE, "HAVE", FROM_PEER, BODY_ANY, m->body_size == 32U * r->dag.n, \
-	    mysticeti_on_have(r, m, out), IGNORED) \
+	    mysticeti_on_have(r, m), IGNORED) \
 	ROW(MYSTICETI_VOTE, "VOTE", FROM_PEER, sizeof(struct mysticeti_vote), true, \
 	    mysticeti_on_vote(r, m, out), mysticeti_replay_vote(r, m)) \
 	ROW(MYSTICETI_SYNCED, "SYNCED", FROM_SELF, 0, true, \

@@ -21,6 +21,7 @@ enum {
 	MYSTICETI_TICKS = 8,			   /* per view timeout */
 	MYSTICETI_DELIVERIES = 4,		   /* batches per step */
 	MYSTICETI_ASKS_PER_REPLICA = 4 * DAG_NEAR, /* remembered FETCHes */
+	MYSTICETI_NAMES = 16, /* queued per peer; further ones are dropped, and named again */
 };
 
 /* How far the order has come. A block is settled if no later commit delivers it. */
@@ -49,14 +50,34 @@ struct ask {
 	uint16_t peer;	     /* who was asked last */
 };
 
+/* A missing block that a peer has accepted. */
+struct name {
+	uint64_t round;
+	uint8_t digest32[32];
+	uint16_t author;
+	bool contested; /* it was named in a VOTE */
+};
+
 struct peer {
 	uint64_t round;	    /* its last one, as it has said */
 	uint64_t floor;	    /* 1 + its answer to this replica's recovery; 0: none */
 	uint64_t announced; /* the highest round in a STATUS */
 	struct question_share share;
 	uint64_t tardy_until; /* a round; it has let a wait for its block run out */
-	uint64_t have_ns;     /* until then, no further block that it names is fetched */
-	bool exposed;	      /* a twin of its has been passed on in this tick */
+	uint64_t slot;	      /* its last committed one, by its newest STATUS */
+	uint64_t lag_tick;    /* when it counts as stalled at that slot; 0: it is not behind */
+	uint64_t retry_tick;  /* from when it is asked again for what it backs */
+	uint64_t status_ns;   /* until then, its early claims cause no further STATUS */
+	struct {	      /* the HAVEs that it is owed */
+		uint64_t seq;
+		uint64_t round; /* of the next one */
+		uint64_t end;	/* the round after the last one */
+		uint32_t twin;	/* how many of each author's blocks in `round` are named already */
+	} have;
+	struct name names[MYSTICETI_NAMES];
+	uint32_t names_count;
+	uint64_t name_ns; /* when the FETCH for the first name is given up; 0: it is not sent */
+	bool exposed;	  /* a twin of its has been passed on in this tick */
 };
 
 struct mysticeti {
@@ -109,9 +130,11 @@ struct mysticeti {
 		uint64_t tick_ns;
 		uint32_t part; /* of the tick that is due */
 		uint64_t ticks;
-		uint64_t top;	      /* at the last tick */
-		uint64_t executed;    /* at the last tick */
-		uint32_t quiet;	      /* ticks since the last new round */
+		uint64_t top;	   /* at the last tick */
+		uint64_t executed; /* at the last tick */
+		uint64_t claimed;  /* the highest slot that a claim in an own VOTE needs */
+		bool blocked;	/* the order was, at the last tick, and nothing had been executed */
+		uint32_t quiet; /* ticks since the last new round */
 		uint32_t waited;      /* those of them in which it needed one */
 		uint32_t round_ticks; /* a decaying maximum of the same over recent rounds */
 		uint32_t behind;      /* ticks stuck below a known checkpoint, or far below */
@@ -205,11 +228,13 @@ void mysticeti_on_state(struct mysticeti *r, const struct moved *moved, struct o
 /* repair.c */
 void mysticeti_on_block(struct mysticeti *r, const struct message *m, struct outbox *out);
 void mysticeti_on_fetch(struct mysticeti *r, const struct message *m, struct outbox *out);
-void mysticeti_on_have(struct mysticeti *r, const struct message *m, struct outbox *out);
+void mysticeti_on_have(struct mysticeti *r, const struct message *m);
 void mysticeti_on_status(struct mysticeti *r, const struct message *m, struct outbox *out);
 void mysticeti_on_vote(struct mysticeti *r, const struct message *m, struct outbox *out);
 void mysticeti_vote(
     struct mysticeti *r, struct dag_block *b, replica_set to, bool asks, struct outbox *out);
+/* After a commit: asks again for the claims that came too early. */
+void mysticeti_claims_ask(struct mysticeti *r);
 void mysticeti_sweep(struct mysticeti *r, struct outbox *out);
 void mysticeti_tick(struct mysticeti *r, struct outbox *out);
 

@@ -44,6 +44,8 @@ static struct rig {
 	enum event_type way; /* of blocks; those of the journal need no allowance */
 	bool second;	     /* it gets each round backwards, and no block with a "!" */
 	bool executor_stalls;
+	uint16_t self;
+	void (*sent)(const struct send *send); /* optional */
 	uint64_t now_ns;
 	uint64_t wall_us;
 	uint64_t time_us;	    /* of the last batch that had one */
@@ -56,6 +58,7 @@ static inline void
 start(struct rig how)
 {
 	const struct protocol_config config = {.replicas_count = N,
+	    .self = how.self,
 	    .faults = N / 3,
 	    .instances_count = 1,
 	    .slots_count = 1,
@@ -87,6 +90,8 @@ step(struct event event)
 	out.sends_ready = mysticeti_replica.sends_per_step;
 	mysticeti_replica.step(r, &event, &out);
 	for (uint32_t i = 0; i < out.sends_count; i++) {
+		if (rig.sent != NULL)
+			rig.sent(&out.sends[i]);
 		if (envelopes[i].header.type == MYSTICETI_VOTE)
 			memcpy(&rig.vote, envelopes[i].body, sizeof(rig.vote));
 	}

@@ -10,5 +10,6 @@ protocol_mutants += {
   'dags_mysticeti': files('unit_dags_mysticeti.c'),
   'explore_mysticeti': files('unit_explore_mysticeti.c'),
   'mutants_mysticeti': files('unit_mutants_mysticeti.c'),
+  'spread_mysticeti': files('unit_spread_mysticeti.c'),
 }
 attacked_modes += ['mysticeti']

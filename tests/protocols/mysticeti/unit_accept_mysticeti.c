@@ -73,8 +73,7 @@ static bool
 second_claim_is_ignored(void)
 {
 	claim_give('f', 'u', 1, 0);
-	rig.now_ns += TIMEOUT_NS;
-	claim_give('f', 'u', 1, 0);
+	mysticeti_sweep(r, &out);
 	round_give(1, "u");
 	claim_give('f', 'u', 1, 0);
 	return block_of('n', 1)->level == MYSTICETI_ECHOED &&

@@ -454,7 +454,15 @@ stuck_start(const char *last_round)
 	round_give(1, ALL);
 	round_give(2, "a:abc b:abc c:abc d:acd");
 	round_give(3, last_round);
-	r->repair.quiet = MYSTICETI_TICKS;
+}
+
+/* The type of the next message for repair, or 0. */
+static uint8_t
+sweep(void)
+{
+	out.sends_count = 0;
+	mysticeti_sweep(r, &out);
+	return out.sends_count > 0 ? envelopes[0].header.type : 0;
 }
 
 static void
@@ -464,19 +472,20 @@ a_commit_spreads_without_a_round(void)
 	    .type = MYSTICETI_STATUS, .body_size = sizeof(struct mysticeti_status)};
 	stuck_start("a:abd b:abc c:abc D:abc");
 	CU_ASSERT_STRING_EQUAL(rig.log, "b1 ");
-	struct datum have = {.header = {0}};
-	for (; have.header.type != MYSTICETI_HAVE || have.header.view != 3; rig.now_ns++) {
-		CU_ASSERT_FATAL(rig.now_ns < 100);
+	for (uint32_t i = 0; i < 2; i++, r->repair.ticks += MYSTICETI_TICKS / 2) {
+		CU_ASSERT_EQUAL(sweep(), 0);
 		r->peers[1].share = (struct question_share){0};
 		CU_ASSERT(give((struct datum){.header = member_header(&r->me, 1, &status)}, false));
-		have = envelopes[0];
 	}
+	for (uint64_t round = 1; round <= 3; round++)
+		CU_ASSERT(sweep() == MYSTICETI_HAVE && envelopes[0].header.view == round);
+	struct datum have = envelopes[0];
 	have.header.sender = 1;
 	stuck_start("a:abd b:abc c:abc d:abd D:abc");
 	CU_ASSERT_STRING_EQUAL(rig.log, "");
 	CU_ASSERT(give(have, false));
-	CU_ASSERT(out.sends_count == 1 && envelopes[0].header.type == MYSTICETI_FETCH);
-	CU_ASSERT(give(have, false) && out.sends_count == 0);
+	CU_ASSERT(sweep() == MYSTICETI_FETCH);
+	CU_ASSERT(give(have, false) && sweep() == 0);
 	round_give(3, "D:abc");
 	vote_give('b', 'D', 3, (struct mysticeti_vote){.level = MYSTICETI_ACCEPTED});
 	CU_ASSERT_STRING_EQUAL(rig.log, "b1 ");

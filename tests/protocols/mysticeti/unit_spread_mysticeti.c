@@ -1,0 +1,209 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * What one replica has signed or committed reaches all. The correct replicas a to e repair a DAG
+ * drawn by hand, and sign nothing further. The liars are f and g; n is a twin of g's.
+ */
+#define DAG_RIG_REPLICAS 7
+#include "dag_rig.h"
+
+enum {
+	CORRECT = 5,
+	HOP_NS = TIMEOUT_NS / 500,
+	TICK_NS = TIMEOUT_NS / MYSTICETI_TICKS,
+	FLIGHT_MAX = 1024,
+};
+
+#define FULL "a:abcde b:abcde c:abcde d:abcde e:abcde"
+
+static struct mysticeti *replicas[CORRECT];
+static struct flight {
+	struct datum messages[FLIGHT_MAX];
+	replica_set to[FLIGHT_MAX];
+	uint32_t count;
+} leaving, arriving;
+
+static void
+sent(const struct send *send)
+{
+	check(leaving.count < FLIGHT_MAX);
+	memcpy(&leaving.messages[leaving.count], send->header, send->header->size);
+	leaving.to[leaving.count++] = send->to;
+}
+
+static void
+cluster_start(void)
+{
+	leaving.count = 0;
+	for (uint16_t i = 0; i < CORRECT; i++) {
+		r = replicas[i];
+		start((struct rig){.way = EVENT_MESSAGE, .self = i, .sent = sent});
+		r->own.round = UINT32_MAX;
+		replicas[i] = r;
+	}
+}
+
+static void
+blocks_give(const char *to, uint64_t round, const char *text)
+{
+	for (; *to != '\0'; to++) {
+		r = replicas[author_of(*to)];
+		round_give(round, text);
+	}
+}
+
+/* To the replicas it seems that the rounds go on. */
+static void
+cluster_run(uint64_t span_ns, replica_set deaf)
+{
+	for (uint64_t end_ns = rig.now_ns + span_ns; rig.now_ns < end_ns; rig.now_ns += HOP_NS) {
+		memcpy(arriving.messages, leaving.messages, leaving.count * sizeof(struct datum));
+		memcpy(arriving.to, leaving.to, leaving.count * sizeof(replica_set));
+		arriving.count = leaving.count;
+		leaving.count = 0;
+		rig.wall_us = rig.now_ns / 1000;
+		for (uint16_t i = 0; i < CORRECT; i++) {
+			r = replicas[i];
+			r->repair.top = 0;
+			for (uint32_t k = 0; k < arriving.count; k++) {
+				if (set_has(arriving.to[k] & ~deaf, i))
+					(void)give(arriving.messages[k], false);
+			}
+			timers_run();
+		}
+	}
+}
+
+static bool
+all_accept(char author, uint64_t round)
+{
+	bool all = true;
+	for (uint16_t i = 0; i < CORRECT; i++)
+		all &= dag_first(&replicas[i]->dag, round, author_of(author)) != NULL;
+	return all;
+}
+
+/* Only e has g3, the fifth certificate for b1, and nobody cites it. c2 stays undecided. */
+static void
+private_commit(void)
+{
+	cluster_start();
+	blocks_give("abcde", 1, "a b c d e f g");
+	blocks_give("abcde", 2, FULL " f:acdef g:acdef");
+	blocks_give("abcde", 3, "a:abdfg b:abcde c:abcde d:abcde e:abcde");
+	blocks_give("abcde", 4, FULL);
+	cluster_run(TICK_NS / 4, 0);
+	blocks_give("e", 3, "g:abcde");
+	CU_ASSERT(replicas[4]->order.cursor.slot == 1 && replicas[0]->order.cursor.slot == 0);
+}
+
+static bool
+claim_brings_its_commit(void)
+{
+	bool right = true;
+	for (uint32_t contested = 0; contested < 2; contested++) {
+		private_commit();
+		blocks_give(contested ? "abc" : "", 3, "n:abdfg");
+		blocks_give("abcd", 4, "g:abcde");
+		blocks_give("e", 4, "n:abcde");
+		blocks_give("abcde", 5, "e:bcden");
+		cluster_run(TICK_NS / 2, 0);
+		right &= all_accept('e', 5);
+	}
+	return right;
+}
+
+static bool
+commit_spreads_unasked(void)
+{
+	private_commit();
+	cluster_run(TIMEOUT_NS, 0);
+	return all_accept('g', 3) && replicas[0]->order.cursor.slot == 1;
+}
+
+static void
+a_private_commit_cuts_nobody_off(void)
+{
+	mutant_fails(claim_brings_its_commit, MYSTICETI_COMMITS_PRIVATE);
+	mutant_fails(commit_spreads_unasked, MYSTICETI_COMMITS_PRIVATE);
+}
+
+/* The checkpoint that it waits for may need commits of peers, and those its votes. */
+static void
+a_blocked_replica_still_votes(void)
+{
+	cluster_start();
+	rig.executor_stalls = true;
+	for (uint64_t round = 1; round <= 5; round++)
+		blocks_give("abcde", round, FULL);
+	blocks_give("abcd", 5, "g:abcde");
+	blocks_give("e", 5, "n:abcde");
+	blocks_give("abcde", 6, "e:bcden");
+	cluster_run(2ULL * TICK_NS, 0);
+	CU_ASSERT(order_is_blocked(replicas[0]) && all_accept('e', 6));
+}
+
+/* The first FETCHes for g1 are lost, and the rounds have gone on without e. */
+static void
+an_old_block_is_repaired_after_loss(void)
+{
+	for (uint64_t ticks = 16; ticks < 20; ticks++) {
+		cluster_start();
+		blocks_give("e", 1, "g");
+		for (uint64_t round = 1; round <= DAG_NEAR + 4; round++)
+			blocks_give("abcde", round, "a:abcdf b:abcdf c:abcdf d:abcdf f:abcdf");
+		blocks_give("abcde", 2, "e:abcdg");
+		cluster_run(ticks * TICK_NS, replica_bit(4));
+		CU_ASSERT_FALSE(all_accept('e', 2));
+		cluster_run(TIMEOUT_NS, 0);
+		CU_ASSERT(all_accept('e', 2));
+	}
+}
+
+static void
+names_are_fetched_in_a_row_and_bounded(void)
+{
+	cluster_start();
+	for (uint64_t round = 1; round <= DAG_ALLOWANCE; round++) {
+		blocks_give("abcde", round, FULL);
+		blocks_give("e", round, "f:abcde g:abcde");
+	}
+	for (uint32_t pass = 0; pass < 2; pass++) {
+		r = replicas[0];
+		for (uint32_t i = 0; i < 2 * DAG_ALLOWANCE; i++)
+			vote_give('e', "fg"[i % 2], 1 + i / 2,
+			    (struct mysticeti_vote){.level = MYSTICETI_ACCEPTED});
+		cluster_run(TICK_NS, 0);
+		CU_ASSERT_EQUAL(replicas[0]->dag.authors[author_of('g')].latest,
+		    pass == 0 ? MYSTICETI_NAMES / 2 : DAG_ALLOWANCE);
+	}
+}
+
+/* The liar g fills each allowance with batches that e has not got. */
+static bool
+full_allowances_stop_nobody(void)
+{
+	cluster_start();
+	for (uint64_t round = 1; round <= DAG_ALLOWANCE + 1; round++) {
+		blocks_give("abcde", round, FULL);
+		blocks_give(round <= DAG_ALLOWANCE ? "abcd" : "e", round, "g:abcde");
+	}
+	blocks_give("abcde", DAG_ALLOWANCE + 2, "e:bcdeg");
+	cluster_run(TICK_NS / 2, 0);
+	return all_accept('e', DAG_ALLOWANCE + 2);
+}
+
+static void
+quotas_are_not_local(void)
+{
+	mutant_fails(full_allowances_stop_nobody, MYSTICETI_QUOTAS_LOCAL);
+}
+
+static const struct unit_story stories[] = {
+    {"a private commit cuts nobody off", a_private_commit_cuts_nobody_off},
+    {"a blocked replica still votes", a_blocked_replica_still_votes},
+    {"an old block is repaired after loss", an_old_block_is_repaired_after_loss},
+    {"names are fetched in a row, and bounded", names_are_fetched_in_a_row_and_bounded},
+    {"quotas are not local", quotas_are_not_local},
+};
+
+UNIT_MAIN("spread_mysticeti", stories)

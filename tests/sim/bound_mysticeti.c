@@ -10,8 +10,31 @@
 #include "promise.h"
 #include "protocols/mysticeti/replica.h"
 
-enum { BLOCKS_PER_BURST = 4, WAVE = 3 };
-enum mark { MARK_SLOT, MARK_STABLE, MARK_PLANNED, MARK_VOTERS };
+enum {
+	BLOCKS_PER_BURST = 4,
+	WAVE = 3,
+	BLOCK_TICKS = 4,   /* for one step in spreading a block's history */
+	COMMIT_TICKS = 12, /* for a commit that no block needs: three STATUSes */
+	HEAL_TICKS = 24,   /* for retries to make up for loss, and for a state transfer to begin */
+	STEP_HOPS = 8,	   /* message delays of one step */
+};
+enum mark {
+	MARK_SLOT,
+	MARK_STABLE,
+	MARK_PLANNED,
+	MARK_VOTERS,
+	MARK_FAULTY, /* until when a fault had an effect */
+	MARK_LOSSY,  /* the last own round by then */
+	MARK_TIMELY,
+	MARK_LOOKED,
+	MARK_SLOW,   /* the longest extra delay that counts as timely */
+	MARK_SIGNED, /* the round of the own block that is watched */
+	MARK_BLOCK,
+	MARK_COMMIT,
+	MARK_BASE,
+	MARK_WAIT,
+	MARKS_COUNT
+};
 
 /* Others can accept a block if a correct replica claims it, or if f + 1 are ready. */
 static void
@@ -40,11 +63,28 @@ accepted_judge(struct sim_node *node, const struct dag_block *b)
 		    node->index, b->author, b->round);
 }
 
+static uint64_t *
+mark_at(struct sim *sim, uint32_t mark, uint16_t replica)
+{
+	return votes_word(&sim->oracle.votes, about(0, ABOUT_MARK, replica, mark));
+}
+
+/* The `now` at which the mark took this value. */
+static uint64_t
+mark_since(struct sim_node *node, enum mark mark, uint64_t value, uint64_t now)
+{
+	bool same = *mark_at(node->sim, mark, node->index) == value;
+	*mark_at(node->sim, mark, node->index) = value;
+	uint64_t *since = mark_at(node->sim, MARKS_COUNT + mark, node->index);
+	*since = same ? min_u64(*since, now) : now;
+	return *since;
+}
+
 /* Raises a high-water mark, which outlasts restarts. Returns its value before. */
 static uint64_t
 mark_raise(struct sim *sim, enum mark mark, uint16_t replica, uint64_t value)
 {
-	uint64_t *word = votes_word(&sim->oracle.votes, about(0, ABOUT_MARK, replica, mark));
+	uint64_t *word = mark_at(sim, mark, replica);
 	uint64_t before = *word;
 	*word = max_u64(before, value);
 	return before;
@@ -214,7 +254,7 @@ voters_of(const struct dag *d, uint64_t round, const uint8_t *body)
 	return set;
 }
 
-/* The two premises of "Progress" in docs/protocols/mysticeti-memory.md. */
+/* Two premises of "Progress" in docs/protocols/mysticeti-memory.md. */
 static void
 pace_judge(struct sim_node *node, const struct mysticeti *r)
 {
@@ -240,6 +280,185 @@ pace_judge(struct sim_node *node, const struct mysticeti *r)
 	*word = d->twins > 0 && r->own.round >= 2 ? set_lower(voters_of(d, r->own.round, NULL)) : 0;
 }
 
+static uint64_t
+ticks_ns(const struct sim *sim, uint64_t ticks)
+{
+	return ticks * sim->options.view_timeout_ns / MYSTICETI_TICKS;
+}
+
+static replica_set
+correct_of(const struct sim *sim)
+{
+	return set_below(sim->replicas_count) & ~sim->liars;
+}
+
+static bool
+is_recovering(const struct mysticeti *r)
+{
+	return !r->begun || r->restart.recovering || r->checkpoints.moving ||
+	       r->dag.authors[r->me.config.self].obsolete < r->restart.floor;
+}
+
+/* Nothing that was lost is left to repair. */
+static bool
+are_level(struct sim *sim, const struct mysticeti *own)
+{
+	for (replica_set left = correct_of(sim); left != 0; left &= left - 1) {
+		const struct mysticeti *r = node_machine(&sim->nodes[set_first(left)], 0);
+		if (is_recovering(r) || order_is_blocked(r) || r->order.base != own->order.base ||
+		    r->order.cursor.slot != own->order.cursor.slot)
+			return false;
+		for (replica_set rest = correct_of(sim); rest != 0; rest &= rest - 1) {
+			if (r->dag.authors[set_first(rest)].latest <
+			    *mark_at(sim, MARK_LOSSY, set_first(rest)))
+				return false;
+		}
+	}
+	return true;
+}
+
+/* From when the faults of correct replicas and their links excuse no delay. Lies excuse none. */
+static uint64_t
+timely_ns(struct sim_node *node, const struct mysticeti *r)
+{
+	struct sim *sim = node->sim;
+	uint64_t until_ns = is_recovering(r) ? sim->now_ns : 0;
+	for (uint32_t i = 0; i < sim->active_count; i++) {
+		const struct fault *f = &sim->schedule.list[sim->active[i]];
+		bool delays =
+		    f->kind == FAULT_SLOW || f->kind == FAULT_JITTER || f->kind == FAULT_SLOW_DISK;
+		if ((f->from & correct_of(sim)) == 0)
+			continue;
+		if (f->kind == FAULT_SLOW && f->amount <= ticks_ns(sim, 1))
+			(void)mark_raise(sim, MARK_SLOW, 0, f->amount);
+		else if (f->kind == FAULT_CLOG && f->end_ns != FAULT_NEVER)
+			until_ns = max_u64(until_ns, f->end_ns);
+		else
+			until_ns = max_u64(until_ns, sim->now_ns + (delays ? 2 * f->amount : 0));
+	}
+	if (sim->now_ns <= max_u64(until_ns, mark_raise(sim, MARK_FAULTY, 0, until_ns))) {
+		*mark_at(sim, MARK_LOSSY, node->index) = r->own.round;
+		*mark_at(sim, MARK_TIMELY, 0) = 0;
+		return FAULT_NEVER;
+	}
+	if (*mark_at(sim, MARK_TIMELY, 0) == 0 &&
+	    (sim->now_ns > *mark_at(sim, MARK_FAULTY, 0) + ticks_ns(sim, HEAL_TICKS) ||
+		are_level(sim, r)))
+		*mark_at(sim, MARK_TIMELY, 0) = sim->now_ns;
+	return *mark_at(sim, MARK_TIMELY, 0) != 0 ? *mark_at(sim, MARK_TIMELY, 0) : FAULT_NEVER;
+}
+
+/* What correct replicas have yet to do: fetch the block, and accept it. */
+static uint32_t
+steps_left(const struct sim *sim, struct dag_ref ref)
+{
+	uint32_t count = 0;
+	for (replica_set left = correct_of(sim); left != 0; left &= left - 1) {
+		const struct mysticeti *r = node_machine(&sim->nodes[set_first(left)], 0);
+		const struct dag_block *b = dag_find(&r->dag, ref);
+		if (!dag_is_obsolete(&r->dag, ref))
+			count += b == NULL ? 2 : !b->accepted;
+	}
+	return count;
+}
+
+/* The same for all that a replica had accepted up to this round. */
+static uint64_t
+steps_below(const struct sim *sim, const struct dag *d, uint64_t round)
+{
+	uint64_t count = 0;
+	for (const struct dag_block *b = d->blocks; b < d->blocks + d->blocks_count; b++) {
+		if (b->accepted && b->round <= round)
+			count += steps_left(sim, dag_ref_of(b->message));
+	}
+	return count;
+}
+
+/*
+ * The first premise of "Progress": what a correct replica signs or commits reaches all, whatever
+ * liars do. A history may be long, so the bound is on each step.
+ */
+static void
+spread_judge(struct sim_node *node, const struct mysticeti *r)
+{
+	struct sim *sim = node->sim;
+	uint64_t from_ns = timely_ns(node, r);
+	uint64_t look = 2 * sim->now_ns / ticks_ns(sim, 1);
+	if (sim->now_ns < from_ns || mark_raise(sim, MARK_LOOKED, node->index, look) == look)
+		return;
+	uint64_t slot = UINT64_MAX;
+	uint64_t executed = UINT64_MAX;
+	uint64_t base = 0;
+	for (replica_set left = correct_of(sim); left != 0; left &= left - 1) {
+		const struct mysticeti *peer = node_machine(&sim->nodes[set_first(left)], 0);
+		slot = min_u64(slot, peer->order.cursor.slot);
+		executed = min_u64(executed, peer->order.executed);
+		base = max_u64(base, peer->order.base);
+	}
+	uint64_t slack_ns = STEP_HOPS * *mark_at(sim, MARK_SLOW, 0) +
+			    (executed < base ? ticks_ns(sim, HEAL_TICKS) : 0);
+	struct dag_ref own = {*mark_at(sim, MARK_SIGNED, node->index), node->identity, NULL};
+	if (dag_first(&r->dag, own.round, own.author) == NULL || steps_left(sim, own) == 0)
+		own.round = r->dag.authors[own.author].latest;
+	*mark_at(sim, MARK_SIGNED, node->index) = own.round;
+	bool open = !dag_is_obsolete(&r->dag, own) && steps_left(sim, own) > 0;
+	uint64_t state = open ? with_seq(with_seq(own.round, steps_below(sim, &r->dag, own.round)),
+				    executed < base)
+			      : look;
+	uint64_t block_ns =
+	    sim->now_ns - max_u64(from_ns, mark_since(node, MARK_BLOCK, state, sim->now_ns));
+	novelty_gauge("ticks without a step in spreading a block", block_ns / ticks_ns(sim, 1), 0);
+	if (block_ns > ticks_ns(sim, BLOCK_TICKS) + slack_ns)
+		sim_fail(sim,
+		    "spread: the network is timely, but the block of replica %u in round %" PRIu64
+		    " does not reach all",
+		    node->index, own.round);
+	state = slot < r->order.cursor.slot
+		    ? with_seq(slot, steps_below(sim, &r->dag, committed_round(r) + WAVE))
+		    : look;
+	uint64_t commit_ns =
+	    sim->now_ns - max_u64(from_ns, mark_since(node, MARK_COMMIT, state, sim->now_ns));
+	novelty_gauge(
+	    "ticks without a step in spreading a commit", commit_ns / ticks_ns(sim, 1), 0);
+	if (commit_ns > ticks_ns(sim, COMMIT_TICKS + 2ULL * r->dag.n) + slack_ns)
+		sim_fail(sim,
+		    "spread: the network is timely, but the commits of replica %u beyond slot "
+		    "%" PRIu64 " do not reach all",
+		    node->index, slot);
+}
+
+/* Over a broken link, an awaited block comes only if it is asked for. */
+static void
+wait_judge(struct sim_node *node, const struct mysticeti *r)
+{
+	bool lacks = false;
+	if (r->own.since_ns == 0 ||
+	    r->own.wait_ns <= r->me.config.round_trip_ns + ticks_ns(node->sim, 1))
+		return;
+	for (uint16_t i = 0; i < r->dag.n; i++)
+		lacks |= dag_find(&r->dag, (struct dag_ref){r->own.next - 1, i, NULL}) == NULL;
+	uint64_t state = with_seq(r->own.since_ns + lacks, r->figures.fetches);
+	if (r->repair.ticks > mark_since(node, MARK_WAIT, state, r->repair.ticks) + 2 && lacks &&
+	    r->repair.sweep_ns > r->me.now_ns)
+		sim_fail(node->sim,
+		    "spread: replica %u waits for blocks of round %" PRIu64 ", but asks nobody",
+		    node->index, r->own.next - 1);
+}
+
+/* An author's word alone takes one cell per round. Pruning forgets who else has backed a block. */
+static void
+twin_judge(struct sim_node *node, const struct mysticeti *r, const struct dag_block *b)
+{
+	if (b->tick > mark_since(node, MARK_BASE, with_seq(r->restart.nonce, r->order.base),
+			  r->repair.ticks) &&
+	    b->backers == replica_bit(b->author) &&
+	    dag_find(&r->dag, (struct dag_ref){b->round, b->author, NULL}) != b)
+		sim_fail(node->sim,
+		    "allowances: replica %u keeps a twin of %u in round %" PRIu64
+		    " that nobody backs",
+		    node->index, b->author, b->round);
+}
+
 static void
 lemmas_judge(struct sim_node *node, const struct mysticeti *r)
 {
@@ -248,8 +467,12 @@ lemmas_judge(struct sim_node *node, const struct mysticeti *r)
 	commits_judge(node, r);
 	progress_judge(node, r);
 	pace_judge(node, r);
-	if (d->pending_count > 0)
+	spread_judge(node, r);
+	wait_judge(node, r);
+	if (d->pending_count > 0) {
 		contested_judge(node, d->pending[word % d->pending_count]);
+		twin_judge(node, r, d->pending[word % d->pending_count]);
+	}
 	for (uint32_t i = 0; i < min_u32(BLOCKS_PER_BURST, d->blocks_count); i++)
 		contested_judge(node, &d->blocks[(word + i) % d->blocks_count]);
 }

@@ -30,7 +30,11 @@ struct style {
 	uint32_t batch_percent; /* of the blocks have a request */
 	uint32_t omit_percent;	/* of the parents that a quorum can spare are left out */
 	uint32_t abstainers;	/* lanes that leave correct leaders out where possible, mask */
-	bool backed;		/* only the first liar equivocates, so the others stay trusted */
+	uint32_t late_percent;	/* of a liar's blocks go uncited, and later to one victim alone */
+	uint32_t miss_percent;	/* of the others do not go to a victim */
+	bool spoils; /* other blocks cite as few votes as possible, and a liar abstains in each
+			round */
+	bool backed; /* only the first liar equivocates, so the others stay trusted */
 	bool newest_first;
 	bool ahead;	    /* victims are fed up to the round of the foremost correct replica */
 	bool serves;	    /* FETCH is answered */
@@ -153,6 +157,35 @@ leads(const struct protocol_config *config, struct block_name name)
 	return found;
 }
 
+/* Who alone gets this liar's block, a round late; AUTHORS: all get it in time. */
+static uint16_t
+confidant_of(const struct sim *sim, struct block_name name)
+{
+	uint64_t word = sim_draw(sim, name.round, LANES + name.author);
+	if (!set_has(sim->liars, name.author) || word % 100 >= puppets.style.late_percent)
+		return AUTHORS;
+	return (uint16_t)((word >> 32) % sim->replicas_count);
+}
+
+/* Leaves out up to `spare` parents: the first leader, and then votes for the one before. */
+static void
+parents_spoil(const struct sim *sim, struct block_name name, uint8_t *distances, uint32_t spare)
+{
+	uint16_t leader = sim_leader_of(sim, name.round - 1);
+	bool abstains =
+	    name.author == set_last(sim->liars) || set_has(puppets.style.abstainers, name.lane);
+	if (abstains && spare > 0 && distances[leader] != 0) {
+		distances[leader] = 0;
+		spare--;
+	}
+	for (uint16_t author = 0; author < sim->replicas_count && spare > 0; author++) {
+		if (author != leader && author != set_last(sim->liars) && distances[author] != 0) {
+			distances[author] = 0;
+			spare--;
+		}
+	}
+}
+
 /* False: the round before has too few blocks. */
 static bool
 parents_write(const struct sim *sim, struct block_name name, uint8_t *body, struct random *r)
@@ -167,11 +200,17 @@ parents_write(const struct sim *sim, struct block_name name, uint8_t *body, stru
 			parent.lane =
 			    (name.lane + (author != name.author) * style->cross) % style->lanes;
 		const struct packet *packet = block_find(parent);
-		if (packet == NULL)
+		if (packet == NULL || confidant_of(sim, parent) != AUTHORS)
 			continue;
 		memcpy(body + mysticeti_digest_at(author), header_of(packet)->digest, DIGEST_SIZE);
 		body[mysticeti_distance_at(n, author)] = 1;
 		count++;
+	}
+	if (style->spoils && count >= quorum) {
+		if (confidant_of(sim, name) == AUTHORS)
+			parents_spoil(
+			    sim, name, body + mysticeti_distance_at(n, 0), count - quorum);
+		return true;
 	}
 	for (uint16_t author = 0; author < n && count > quorum; author++) {
 		uint8_t *distance = &body[mysticeti_distance_at(n, author)];
@@ -258,6 +297,17 @@ twins_push(struct sim *sim, replica_set liars, struct block_name name, uint16_t 
 	}
 }
 
+static void
+block_give(struct sim *sim, replica_set liars, struct block_name name, uint16_t victim)
+{
+	block_send(sim, name, victim);
+	if (puppets.backers != 0 && block_find(name) != NULL)
+		claim_send(&sim->nodes[set_first(puppets.backers)], name,
+		    header_of(block_find(name))->digest, victim);
+	if (puppets.style.pushes)
+		twins_push(sim, liars, name, victim);
+}
+
 /* Brings a victim's lane up to its own round. */
 static void
 feed(struct sim *sim, const struct fault *f, uint16_t victim)
@@ -280,12 +330,15 @@ feed(struct sim *sim, const struct fault *f, uint16_t victim)
 		name.round = style->newest_first ? last - i : last + 1 - count + i;
 		for (replica_set left = f->from; left != 0; left &= left - 1) {
 			name.author = set_first(left);
-			block_send(sim, name, victim);
-			if (puppets.backers != 0 && block_find(name) != NULL)
-				claim_send(&sim->nodes[set_first(puppets.backers)], name,
-				    header_of(block_find(name))->digest, victim);
-			if (style->pushes)
-				twins_push(sim, f->from, name, victim);
+			struct block_name late = {name.round - 1, name.author, name.lane};
+			if (late.round > 0 && confidant_of(sim, late) == victim) {
+				block_make(sim, late);
+				block_give(sim, f->from, late, victim);
+			}
+			uint64_t word =
+			    sim_draw(sim, name.round, (2U + victim) * AUTHORS + name.author);
+			if (confidant_of(sim, name) == AUTHORS && word % 100 >= style->miss_percent)
+				block_give(sim, f->from, name, victim);
 		}
 	}
 }
@@ -338,6 +391,9 @@ style_draw(uint64_t seed)
 	style.claims |= PICK(&r, 0, UINT32_MAX);
 	style.pushes = PICK(&r, 0, 0, 1);
 	style.ahead = PICK(&r, 0, 1);
+	style.late_percent = PICK(&r, 0, 0, 10, 25);
+	style.spoils = PICK(&r, 0, 1);
+	style.miss_percent = PICK(&r, 0, 0, 20);
 	return style;
 }
 

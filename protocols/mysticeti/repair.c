@@ -357,6 +357,23 @@ names_fetch(struct mysticeti *r, uint16_t from, struct outbox *out)
 	return false;
 }
 
+/* A claim needs its commits as a block needs its ancestors. True: a STATUS has asked for them. */
+static bool
+commits_ask(struct mysticeti *r, uint16_t to, uint64_t *next_ns, struct outbox *out)
+{
+	struct peer *peer = &r->peers[to];
+	if (!peer->has_more || peer->names_count > 0 || order_is_blocked(r))
+		return false;
+	if (r->me.now_ns < peer->status_ns) {
+		*next_ns = min_u64(*next_ns, peer->status_ns);
+		return false;
+	}
+	peer->has_more = false;
+	peer->status_ns = r->me.now_ns + fetch_wait_ns(&r->me, 1); /* see question_admit() */
+	status_send(r, replica_bit(to), out);
+	return true;
+}
+
 /* Names every accepted block of the owed rounds, lowest first. True: a HAVE was sent. */
 static bool
 have_send(struct mysticeti *r, uint16_t to, struct outbox *out)
@@ -396,7 +413,8 @@ mysticeti_sweep(struct mysticeti *r, struct outbox *out)
 	const struct dag *d = &r->dag;
 	uint64_t next_ns = TIME_NEVER;
 	for (uint16_t i = 0; i < d->n; i++) {
-		if (names_fetch(r, i, out) || have_send(r, i, out))
+		if (names_fetch(r, i, out) || commits_ask(r, i, &next_ns, out) ||
+		    have_send(r, i, out))
 			return;
 	}
 	for (uint32_t i = 0; i < d->pending_count && d->pending[i]->round <= d->top + DAG_NEAR;
@@ -507,6 +525,8 @@ name_take(struct mysticeti *r, struct dag_ref ref, const struct message_header *
 	}
 	if (name != NULL)
 		name->contested |= h->type == MYSTICETI_VOTE;
+	else
+		peer->has_more = true;
 }
 
 void
@@ -552,16 +572,6 @@ mysticeti_vote(
 	member_send(&r->me, to, &draft, out);
 }
 
-/* A claim needs its commits as a block needs its ancestors, so they are asked for at once. */
-static void
-commits_ask(struct mysticeti *r, uint16_t claimant, struct outbox *out)
-{
-	if (r->me.now_ns < r->peers[claimant].status_ns || order_is_blocked(r))
-		return;
-	r->peers[claimant].status_ns = r->me.now_ns + fetch_wait_ns(&r->me, 0);
-	status_send(r, replica_bit(claimant), out);
-}
-
 void
 mysticeti_claims_ask(struct mysticeti *r)
 {
@@ -588,7 +598,7 @@ mysticeti_on_vote(struct mysticeti *r, const struct message *m, struct outbox *o
 		name_take(r, ref, h);
 	if (b != NULL && !b->accepted) {
 		if (!accept_count(b, h->sender, &vote, r->order.cursor.slot))
-			commits_ask(r, h->sender, out);
+			r->peers[h->sender].has_more = true;
 		r->may_accept = true;
 	}
 	if (b == NULL || b->level == MYSTICETI_UNVOTED || vote.asks == 0)

@@ -67,7 +67,8 @@ struct peer {
 	uint64_t slot;	      /* its last committed one, by its newest STATUS */
 	uint64_t lag_tick;    /* when it counts as stalled at that slot; 0: it is not behind */
 	uint64_t retry_tick;  /* from when it is asked again for what it backs */
-	uint64_t status_ns;   /* until then, its early claims cause no further STATUS */
+	uint64_t status_ns;   /* until then, it is sent no further STATUS out of turn */
+	bool has_more;	      /* a claim of its came early, or a name found no room */
 	struct {	      /* the HAVEs that it is owed */
 		uint64_t seq;
 		uint64_t round; /* of the next one */

@@ -10,7 +10,7 @@ enum {
 	CORRECT = 5,
 	HOP_NS = TIMEOUT_NS / 500,
 	TICK_NS = TIMEOUT_NS / MYSTICETI_TICKS,
-	FLIGHT_MAX = 1024,
+	FLIGHT_MAX = 4096,
 };
 
 #define FULL "a:abcde b:abcde c:abcde d:abcde e:abcde"
@@ -112,6 +112,25 @@ claim_brings_its_commit(void)
 	return right;
 }
 
+/* More blocks than fit a queue of names come before the deciding one. */
+static void
+uncited_blocks_do_not_put_off_the_deciding_one(void)
+{
+	private_commit();
+	rig.way = EVENT_REMEMBERED;
+	for (uint8_t i = 1; i <= 4 * MYSTICETI_NAMES; i++) {
+		struct datum twin = block_at(2, "f:acdef", 0);
+		twin.header.digest[1] = i;
+		CU_ASSERT(give(twin, false));
+	}
+	rig.way = EVENT_MESSAGE;
+	blocks_give("abcd", 4, "g:abcde");
+	blocks_give("e", 4, "n:abcde");
+	blocks_give("abcde", 5, "e:bcden");
+	cluster_run(3ULL * TICK_NS, 0);
+	CU_ASSERT(all_accept('e', 5));
+}
+
 static bool
 commit_spreads_unasked(void)
 {
@@ -200,6 +219,8 @@ quotas_are_not_local(void)
 
 static const struct unit_story stories[] = {
     {"a private commit cuts nobody off", a_private_commit_cuts_nobody_off},
+    {"uncited blocks do not put off the deciding one",
+	uncited_blocks_do_not_put_off_the_deciding_one},
     {"a blocked replica still votes", a_blocked_replica_still_votes},
     {"an old block is repaired after loss", an_old_block_is_repaired_after_loss},
     {"names are fetched in a row, and bounded", names_are_fetched_in_a_row_and_bounded},

@@ -109,8 +109,7 @@ bottleneck_failed_views(const struct protocol *protocol, const struct figures *f
 {
 	const char *name = protocol->traits.rotates ? "timeouts" : "view_changes";
 	for (uint32_t i = 0; i < figures->count; i++) {
-		if (strcmp(figures->list[i].name, name) == 0 ||
-		    strcmp(figures->list[i].name, "leaders_late") == 0)
+		if (strcmp(figures->list[i].name, name) == 0)
 			return figures->list[i].value;
 	}
 	return 0;

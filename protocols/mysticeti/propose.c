@@ -221,7 +221,8 @@ mysticeti_propose(struct mysticeti *r, struct outbox *out)
 		r->own.draft_size += size;
 	}
 	r->figures.proposals++;
-	r->figures.timeouts += r->own.wait_ns != 0;
+	r->figures.late += r->own.wait_ns != 0;
+	r->figures.timeouts += r->own.wait_ns >= r->me.config.view_timeout_ns;
 	if (r->own.wait_ns != 0)
 		tardy_note(r, r->own.round - 1);
 	draft_send(r, out);

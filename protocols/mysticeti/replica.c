@@ -186,11 +186,11 @@ DISPATCH_FIGURES(struct mysticeti, figures, GAUGE("view", dag.top), GAUGE("commi
     GAUGE("blocks_held", dag.held), COUNTER("proposals", figures.proposals),
     COUNTER("requests_proposed", requests.batched), COUNTER("leaders_direct", figures.direct),
     COUNTER("leaders_indirect", figures.indirect), COUNTER("leaders_skipped", figures.skipped),
-    COUNTER("leaders_late", figures.timeouts), COUNTER("blocks_asked", figures.fetches),
-    COUNTER("blocks_served", figures.served), COUNTER("blocks_lost", dag.evicted),
-    COUNTER("blocks_contested", figures.contested), COUNTER("refused", dag.refused),
-    COUNTER("batches_void", figures.voided), COUNTER("transfers", checkpoints.transfers),
-    COUNTER("pool_full", requests.pool_full),
+    COUNTER("leaders_late", figures.late), COUNTER("timeouts", figures.timeouts),
+    COUNTER("blocks_asked", figures.fetches), COUNTER("blocks_served", figures.served),
+    COUNTER("blocks_lost", dag.evicted), COUNTER("blocks_contested", figures.contested),
+    COUNTER("refused", dag.refused), COUNTER("batches_void", figures.voided),
+    COUNTER("transfers", checkpoints.transfers), COUNTER("pool_full", requests.pool_full),
     {"violations", PEEK(dag.twins) + PEEK(checkpoints.conflicts), true});
 
 const struct machine mysticeti_replica = {

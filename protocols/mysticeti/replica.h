@@ -157,6 +157,7 @@ struct mysticeti {
 		uint64_t direct;
 		uint64_t indirect;
 		uint64_t skipped;
+		uint64_t late;
 		uint64_t timeouts;
 		uint64_t fetches;
 		uint64_t served;

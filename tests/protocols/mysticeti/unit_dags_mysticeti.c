@@ -319,6 +319,17 @@ slow_leader_await(uint64_t suspect_until)
 	rig.now_ns += 1000ULL * TIMEOUT_NS;
 	timers_run();
 	CU_ASSERT_EQUAL(r->own.round, round + 1);
+	CU_ASSERT_EQUAL(r->figures.timeouts, 1);
+}
+
+/* A busy host can hold up a leader for that long. Reports count `timeouts` as failed views. */
+static void
+a_short_wait_is_no_timeout(void)
+{
+	start((struct rig){.way = EVENT_MESSAGE});
+	round_give(1, "c d");
+	time_pass(TIMEOUT_NS / 32);
+	CU_ASSERT(r->figures.late == 1 && r->figures.timeouts == 0);
 }
 
 static void
@@ -553,6 +564,7 @@ static const struct unit_story stories[] = {
     {"blocks far ahead give way", blocks_far_ahead_give_way},
     {"rounds without a commit are bounded", rounds_without_a_commit_are_bounded},
     {"the last rounds outwait a slow leader", the_last_rounds_outwait_a_slow_leader},
+    {"a short wait is no timeout", a_short_wait_is_no_timeout},
     {"without faults a leader has its own time", without_faults_a_leader_has_its_own_time},
     {"one clock does not move the time", one_clock_does_not_move_the_time},
     {"slow rounds carry timed requests", slow_rounds_carry_timed_requests},

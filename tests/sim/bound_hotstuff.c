@@ -4,6 +4,7 @@
 
 #include "hotstuff_parts.h"
 #include "novelty.h"
+#include "obligation.h"
 #include "promise.h"
 #include "protocols/bft/chain/replica.h"
 
@@ -207,10 +208,60 @@ extension_judge(struct sim_node *node, const struct chain *r)
 		    node->index, b->view, b->tc_high);
 }
 
+static bool
+block_has(const struct chain *r, const struct block *b, const struct message_header *request)
+{
+	struct batch_cursor cursor = batch_cursor(tree_batch(&r->tree, b), b->batch_size);
+	struct message m;
+	while (batch_next(&cursor, &r->me.scope, &m)) {
+		if (m.header->sender == request->sender && m.header->seq == request->seq)
+			return true;
+	}
+	return false;
+}
+
+/* A correct leader orders no request twice on one branch, whichever branch it followed before. */
+static void
+repetition_judge(struct sim_node *node, const struct chain *r)
+{
+	const struct block *own = tree_find(&r->tree, r->voted32);
+	struct message m;
+	if (own == NULL || own->view != r->proposed || own->batch_size == 0 || !leads(r, own->view))
+		return;
+	struct batch_cursor cursor = batch_cursor(tree_batch(&r->tree, own), own->batch_size);
+	while (batch_next(&cursor, &r->me.scope, &m)) {
+		for (const struct block *b = tree_parent(&r->tree, own);
+		     b != NULL && b->height > r->executed; b = tree_parent(&r->tree, b)) {
+			if (b->batch_size > 0 && block_has(r, b, m.header))
+				sim_fail(node->sim,
+				    "exactly once: replica %u repeats in view %" PRIu64
+				    " a request of the ancestor from view %" PRIu64,
+				    node->index, own->view, b->view);
+		}
+	}
+}
+
+/* Where one round of votes commits, the last block may need that of every correct replica. */
+static void
+abstention_judge(struct sim_node *node, const struct chain *r)
+{
+	uint64_t view = r->high.head.view;
+	obligation_judge(
+	    node, &(struct obligation){"neither votes in nor gives up the notarized view",
+		      r->me.config.instance,
+		      may_speak(r) && view > max_u64(r->voted, r->given_up) &&
+			  view + 1 == r->view && node->disk == NULL,
+		      view, node->sim->options.view_timeout_ns});
+}
+
 static void
 lemmas_judge(struct sim_node *node, const struct chain *r)
 {
 	decision_judge(node, r);
+	if (!has_lanes(r))
+		repetition_judge(node, r);
+	if (r->rules->final_type == CHAIN_VOTE)
+		abstention_judge(node, r);
 	if (has_final_votes(r))
 		extension_judge(node, r);
 	else if (r->silent || r->floor != 0)

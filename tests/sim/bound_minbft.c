@@ -2,8 +2,10 @@
 /* What a MinBFT replica must keep. See promise.h. One thread. */
 #include <inttypes.h>
 
+#include "novelty.h"
 #include "promise.h"
 #include "protocols/minbft/replica.h"
+#include "swarm_drawer.h"
 
 enum { VIEWS_UNSLOWED = 96 }; /* without a checkpoint: docs/protocols/minbft.md */
 
@@ -25,6 +27,89 @@ tracks_judge(struct sim_node *node, const struct minbft *r)
 	}
 }
 
+/* The sum in budget.c: neither views nor batches take the counter values meant for the other. */
+static void
+budget_judge(struct sim_node *node, const struct minbft *r)
+{
+	enum { VIEW_VALUES = 3, VIEWS_SHARE = 512 };
+	const struct track *base = &r->streams[node->index].base;
+	uint64_t views = r->said.change - base->view;
+	if (r->silent || r->said.counter < base->counter)
+		return;
+	uint64_t spent = r->said.counter - base->counter;
+	novelty_gauge("counter values beyond the checkpoint", spent, 0);
+	if (VIEW_VALUES * r->views_failed > VIEWS_SHARE ||
+	    spent > r->ring_size - VIEWS_SHARE + VIEW_VALUES * views)
+		sim_fail(node->sim,
+		    "budget: replica %u has used %" PRIu64 " counter values in %" PRIu64
+		    " views beyond its checkpoint",
+		    node->index, spent, views);
+}
+
+/* All judge a NEW-VIEW alike, in whatever order they read. So none rejects a correct primary's. */
+static void
+verdicts_judge(struct sim_node *node, const struct minbft *r)
+{
+	for (uint16_t i = 0; i < node->sim->replicas_count; i++) {
+		const struct stream *s = &r->streams[i];
+		for (uint64_t c = s->base.counter + 1;
+		     node->sim->nodes[i].correct && c <= s->at.counter; c++) {
+			const struct entry *e = minbft_stream_find(r, i, c);
+			if (e != NULL && e->said.header.type == MINBFT_NEW_VIEW &&
+			    e->verdict == START_NONE && e->start.from > r->floor)
+				sim_fail(node->sim,
+				    "new view: replica %u rejects a correct primary's view "
+				    "%" PRIu64,
+				    node->index, e->start.view);
+		}
+	}
+}
+
+/* A batch from a clock that is an hour behind is accepted only if that clock has seemed right
+ * since. */
+static void
+times_judge(struct sim_node *node, const struct minbft *r)
+{
+	struct sim *sim = node->sim;
+	for (uint16_t i = 0; i < sim->replicas_count; i++) {
+		const struct sim_node *peer = &sim->nodes[i];
+		uint64_t *agreed =
+		    votes_word(&sim->oracle.votes, about(1, ABOUT_CLOCK, node->index, i));
+		bool trusted =
+		    *agreed != 0 || r->peers[i].clock_agrees || peer->wall_offset_us == 0;
+		*agreed = r->peers[i].clock_agrees;
+		if (trusted && peer != node)
+			(void)promise_raise(&sim->oracle, about(0, ABOUT_CLOCK, i, 0),
+			    node_wall_us(peer) - peer->wall_offset_us);
+	}
+	const struct message_header *h = minbft_log_prepare(r, r->said.view, r->said.slot);
+	struct slot *s = minbft_log_find(r, r->said.slot);
+	const struct body *b = h != NULL && s != NULL ? minbft_log_body(r, s, h->digest) : NULL;
+	if (b == NULL || h->sender == node->index)
+		return;
+	uint32_t head = minbft_log_head_size(r, s->seq);
+	const struct batch_time *time =
+	    batch_time(minbft_log_bytes(r, s, b) + head, b->size - head);
+	if (time != NULL && time->us < SIM_EPOCH_US - HOUR_US / 2 &&
+	    time->us + HOUR_US >
+		promise_raise(&sim->oracle, about(0, ABOUT_CLOCK, h->sender, 0), HOUR_US))
+		sim_fail(sim,
+		    "time: replica %u accepts at %" PRIu64 " a time that no right clock has shown",
+		    node->index, s->seq);
+}
+
+static void
+lemmas_judge(struct sim_node *node, const struct minbft *r)
+{
+	enum { SCAN_BURSTS = 16 }; /* a verdict stays */
+	tracks_judge(node, r);
+	budget_judge(node, r);
+	if (node->units[0].bursts % SCAN_BURSTS == 0)
+		verdicts_judge(node, r);
+	if (node->sim->config->timed && node->sim->liars == 0)
+		times_judge(node, r);
+}
+
 /* It may be the only correct replica that has an accepted batch, which every later view needs. */
 void
 state_minbft(struct sim_node *node, uint16_t instance, bool opened)
@@ -32,7 +117,7 @@ state_minbft(struct sim_node *node, uint16_t instance, bool opened)
 	const struct minbft *r = node_machine(node, instance);
 	const struct track *own = &r->streams[r->me.config.self].at;
 	if (node->sim->config->search && !opened)
-		tracks_judge(node, r);
+		lemmas_judge(node, r);
 	if (node->amnesias > 0 && r->said.counter > 0)
 		sim_fail(node->sim, "two votes: replica %u uses its counter's values again",
 		    node->index);

@@ -6,9 +6,11 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "engine/api/outline.h"
 #include "engine/api/quorum.h"
 #include "novelty.h"
 #include "promise.h"
+#include "protocols/common/reorder.h"
 #include "protocols/common/wire.h"
 #include "protocols/pbft/decide.h"
 #include "protocols/pbft/pbft.h"
@@ -194,6 +196,86 @@ window_judge(struct sim_node *node, const struct pbft *r)
 		    node->index, proven);
 }
 
+static bool
+body_is_bound(struct oracle *o, const struct message *request)
+{
+	uint64_t key = about(0, ABOUT_BODY, 0, packet_hash(request->header->digest, DIGEST_SIZE));
+	return request->body_size == 0 ||
+	       votes_add(&o->votes, key, packet_hash(request->body, request->body_size));
+}
+
+/* Replicas agree on digests, so a digest must stand for the same bytes everywhere. */
+static void
+bodies_judge(struct sim_node *node, const struct pbft *r, const struct slot *s)
+{
+	struct oracle *o = &node->sim->oracle;
+	struct message request;
+	uint32_t size = 0;
+	const uint8_t *batch = log_body(r, s, s->committed ? s->final32 : s->digest32, &size);
+	if (batch == NULL || !outline_applies(batch, size))
+		return;
+	for (struct batch_cursor c = batch_cursor(batch, size);
+	     batch_next(&c, &o->scope, &request);) {
+		if (!body_is_bound(o, &request))
+			sim_fail(o->sim,
+			    "digests: replica %u holds other bytes under a known digest at "
+			    "%" PRIu64,
+			    node->index, s->seq);
+	}
+}
+
+/* Once a replica knows a decision, no rival enters its Q, where it could take a pin (qset.h). */
+static void
+rival_judge(struct sim_node *node, const struct pbft *r, const struct slot *s)
+{
+	uint64_t key = with_seq(
+	    about(r->me.config.instance, ABOUT_DECIDED, node->index, s->seq), r->me.config.nonce);
+	uint64_t rivals = 0;
+	for (uint32_t i = 0; i < s->q.count; i++) {
+		const struct seen *q = &s->q.entries[i];
+		rivals += !digest_equal(q->digest32, s->final32) &&
+			  replica_primary(r, q->view) != node->index;
+	}
+	(void)votes_add(&node->sim->oracle.votes, key, rivals);
+	if (rivals > *votes_word(&node->sim->oracle.votes, key))
+		sim_fail(node->sim,
+		    "two votes: replica %u supports a rival of its decision at %" PRIu64,
+		    node->index, s->seq);
+}
+
+/* Fairness: a quorum may need any vote, so a replica that cannot vote does not sit still. */
+static void
+votes_judge(struct sim_node *node, const struct pbft *r)
+{
+	enum { IDLE_TICKS = 4 };
+	struct sim *sim = node->sim;
+	uint64_t lacking = 0;
+	for (uint64_t seq = r->checkpoints.stable + 1; seq <= r->highest && log_votable(r, seq);
+	     seq++) {
+		const struct slot *s = &r->slots[seq % r->slots_count];
+		if (s->seq != seq)
+			continue;
+		if (sim->liars != 0 && seq >= r->executed)
+			bodies_judge(node, r, s);
+		if (sim->liars != 0 && s->committed)
+			rival_judge(node, r, s);
+		if (s->accepted && !s->prepare_sent && s->want.tries == 0 &&
+		    status_missing(s) != NULL)
+			lacking = seq;
+	}
+	if (lacking == 0 || !r->active || r->silent || reorder_is_assumed(&r->me))
+		return;
+	uint64_t activity =
+	    r->me.config.nonce + r->me.view + r->executed + r->committed + r->figures.fetches;
+	uint64_t key =
+	    with_seq(about(r->me.config.instance, ABOUT_LACKING, node->index, lacking), activity);
+	(void)votes_add(&sim->oracle.votes, key, r->tick);
+	if (r->tick > *votes_word(&sim->oracle.votes, key) + IDLE_TICKS)
+		sim_fail(sim,
+		    "fairness: replica %u owes a vote at %" PRIu64 ", and asks for nothing",
+		    node->index, lacking);
+}
+
 /* The own vote counts before it has left. A replica whose journal is lost trusts its snapshot. */
 void
 state_pbft(struct sim_node *node, uint16_t instance, bool opened)
@@ -207,6 +289,8 @@ state_pbft(struct sim_node *node, uint16_t instance, bool opened)
 	novelty_gauge("pending requests", r->requests.pool.count, r->requests.pool.cells_count);
 	if (sim->config->search) {
 		window_judge(node, r);
+		if (!opened)
+			votes_judge(node, r);
 		state_pbft_views(node, instance);
 		state_lives(node, &r->lives, &r->changes, !opened && !r->silent);
 		if (opened && !r->silent && !node->damaged_ever)
@@ -233,7 +317,11 @@ sealed_pbft(struct sim_node *node, const struct send *send)
 	struct sim *sim = node->sim;
 	struct votes *votes = &sim->oracle.votes;
 	const struct message_header *h = send->header;
+	struct message m;
 	sealed_byzantine(node, send);
+	if (node->client != NULL && h->type == MESSAGE_REQUEST && h->proof != PROOF_NONE &&
+	    message_parse(&sim->oracle.scope, (const void *)h, h->size, &m) == PARSE_OK)
+		check(body_is_bound(&sim->oracle, &m));
 	if (sim->options.instances > 1)
 		return;
 	for (uint16_t i = 0; node->client != NULL && h->type == BFT_READ && i < sim->replicas_count;

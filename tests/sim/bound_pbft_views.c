@@ -6,6 +6,7 @@
  */
 #include <inttypes.h>
 
+#include "obligation.h"
 #include "promise.h"
 #include "protocols/pbft/replica.h"
 
@@ -144,12 +145,64 @@ departure_judge(struct sim_node *node, const struct pbft *r)
 		    node->index, left);
 }
 
+/* A replica enters the view in which f + 1 correct ones work, or the next fault would end it. */
+static void
+entry_judge(struct sim_node *node, const struct pbft *r)
+{
+	struct sim *sim = node->sim;
+	struct obligation o = {"stays outside the working view", r->me.config.instance,
+	    .most_ns = sim_service_timeouts(0) * sim->options.view_timeout_ns};
+	uint32_t count = 0;
+	for (replica_set left = sim->core; left != 0; left &= left - 1) {
+		const struct pbft *peer = node_machine(&sim->nodes[set_first(left)], o.instance);
+		if (peer->active && !peer->silent && peer->me.view >= r->me.view + r->active &&
+		    r->checkpoints.stable >= peer->reprepare_end) {
+			count++;
+			o.subject = peer->me.view;
+		}
+	}
+	o.open = count > sim->options.faults && !r->silent;
+	obligation_judge(node, &o);
+}
+
+/* Only a life makes it refuse a correct primary's NEW-VIEW, and all then hear of that (lives.h). */
+static void
+refusal_judge(struct sim_node *node, const struct pbft *r)
+{
+	enum { COUNT, OFFERED, LIVES };
+	struct sim *sim = node->sim;
+	struct votes *votes = &sim->oracle.votes;
+	struct obligation o = {"tells nobody why it refused a view, in refusal",
+	    r->me.config.instance, .subject = r->figures.new_views_refused,
+	    .most_ns = sim->options.view_timeout_ns / 2};
+	uint64_t key = about(o.instance, ABOUT_REFUSAL, node->index, r->me.config.nonce);
+	uint64_t view = *votes_word(votes, with_seq(key, OFFERED));
+	bool refused = view != 0 && !votes_hold(votes, with_seq(key, COUNT), o.subject) &&
+		       set_has(sim->core, replica_primary(r, view));
+	*votes_word(votes, with_seq(key, COUNT)) = o.subject;
+	*votes_word(votes, with_seq(key, OFFERED)) = r->changes.offered.view;
+	for (uint16_t i = 0; o.subject > 0 && i < sim->replicas_count; i++) {
+		uint64_t life = promise_raise(
+		    &sim->oracle, with_seq(key, LIVES + i), refused ? r->lives.of[i].met : 0);
+		for (replica_set left = sim->core; left != 0; left &= left - 1) {
+			const struct pbft *peer =
+			    node_machine(&sim->nodes[set_first(left)], o.instance);
+			o.open |= peer->lives.of[i].told < life;
+		}
+	}
+	obligation_judge(node, &o);
+}
+
 void
 state_pbft_views(struct sim_node *node, uint16_t instance)
 {
 	const struct pbft *r = node_machine(node, instance);
 	bool entered = is_first(node, r, &r->entered);
 	departure_judge(node, r);
+	if (node->sim->now_ns > node->sim->around.horizon_ns) {
+		entry_judge(node, r);
+		refusal_judge(node, r);
+	}
 	if (entered)
 		set_judge(node, r);
 	if (entered || r->start > r->checkpoints.stable)

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "engine/api/quorum.h"
+#include "obligation.h"
 #include "promise.h"
 #include "protocols/zyzzyva/decide.h"
 #include "protocols/zyzzyva/replica.h"
@@ -55,6 +56,61 @@ history_judge(struct sim_node *node, const struct zyzzyva *r)
 	}
 }
 
+/* Is a correct primary unaware of a life for which its NEW-VIEW is refused here (lives.h)? */
+static bool
+refusal_is_secret(const struct sim *sim, const struct zyzzyva *r)
+{
+	const struct change *offered = &r->changes.offered;
+	if (offered->view == 0 || offered->view != r->me.view ||
+	    !set_has(sim->core, offered->message->sender))
+		return false;
+	const struct zyzzyva *primary = node_machine(&sim->nodes[offered->message->sender], 0);
+	for (replica_set left = r->changes.wanted; left != 0; left &= left - 1) {
+		uint16_t i = set_first(left);
+		const struct change *c = &primary->changes.now[i];
+		if (c->view == offered->view &&
+		    max_u64(c->life, primary->lives.of[i].told) < r->lives.of[i].met)
+			return true;
+	}
+	return false;
+}
+
+/* Has a correct replica left this one's view, with f + 1 accusations to show for it? */
+static bool
+view_is_deserted(const struct sim *sim, const struct zyzzyva *r)
+{
+	for (replica_set left = sim->core; left != 0; left &= left - 1) {
+		const struct zyzzyva *peer = node_machine(&sim->nodes[set_first(left)], 0);
+		uint32_t accusers = 0;
+		for (uint16_t i = 0; peer->me.view == r->me.view + 1 && i < sim->replicas_count;
+		     i++)
+			accusers += peer->peers[i].hated > r->me.view && i != r->me.config.self;
+		if (accusers > sim->options.faults && !peer->silent)
+			return true;
+	}
+	return false;
+}
+
+static void
+obligations_judge(struct sim_node *node, const struct zyzzyva *r)
+{
+	const struct sim *sim = node->sim;
+	uint64_t timeout_ns = sim->options.view_timeout_ns;
+	bool votes = !r->silent && !r->moving && !r->stranded;
+	const struct obligation list[] = {
+	    {"tells nobody why it refuses view", 0, votes && refusal_is_secret(sim, r), r->me.view,
+		timeout_ns},
+	    {"does not follow a correct one out of view", 0, votes && view_is_deserted(sim, r),
+		r->me.view, sim_service_timeouts(0) * timeout_ns},
+	    /* Only a signature exposes a primary that has equivocated. */
+	    {"accuses no primary, though nobody answers for its history above", 0,
+		votes && r->active && !r->hating && r->top > r->covered, r->covered,
+		2 * timeout_ns << BACKOFF_DOUBLINGS_MAX},
+	};
+	for (size_t i = 0; i < sizeof(list) / sizeof(list[0]); i++)
+		obligation_judge(node, &list[i]);
+}
+
 void
 state_zyzzyva(struct sim_node *node, uint16_t instance, bool opened)
 {
@@ -64,6 +120,8 @@ state_zyzzyva(struct sim_node *node, uint16_t instance, bool opened)
 	state_lives(node, &r->lives, &r->changes, !opened && !r->silent);
 	if (!r->resumed)
 		history_judge(node, r);
+	if (node->sim->now_ns > node->sim->around.horizon_ns)
+		obligations_judge(node, r);
 	/* Premise 1 of the proof in decide.h. */
 	if (!r->resumed && r->active && r->held.head.view != r->me.view)
 		sim_fail(node->sim, "certificates: replica %u holds none of its view %" PRIu64,

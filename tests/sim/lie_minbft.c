@@ -46,11 +46,41 @@ claims_change(struct message_header *h, uint64_t word)
 	memcpy(h->digest, &said, sizeof(said));
 }
 
+static void
+tracks_repeat(const struct minbft *r, void *body)
+{
+	struct prepare_head *head = body;
+	struct track *tracks = (void *)(head + 1);
+	for (uint64_t i = 0; i < head->tracks_count; i++)
+		tracks[i] = i != r->me.config.self ? r->marks[i] : tracks[i];
+}
+
+/* Claims less than it has read or accepted. Nobody can disprove that, so it stays in the game. */
+static bool
+understate(struct sim_node *node, struct lie_letter *letter)
+{
+	const struct minbft *r = node_machine(node, 0);
+	struct message_header *h = letter->header;
+	if (h->type == MINBFT_COMMIT)
+		memset(h->digest + offsetof(struct new_view, slot), 0, sizeof(uint64_t));
+	if (h->type != MINBFT_PREPARE || h->seq <= crypto_usig(node->crypto)->counter)
+		return h->type == MINBFT_COMMIT;
+	const struct prepare_head *head = (const void *)letter->body;
+	const struct slot *s = minbft_log_find(r, head->slot);
+	tracks_repeat(r, letter->body);
+	for (uint32_t i = 0; s != NULL && i < MINBFT_BANKS; i++) {
+		if (s->banks[i].pending)
+			tracks_repeat(r, minbft_log_bytes(r, s, &s->banks[i]));
+	}
+	return true;
+}
+
 /* Where a view goes on from, who left for it, and which tracks a checkpoint covers. */
 static bool
 certificate(struct sim_node *node, struct lie_letter *letter, uint64_t word)
 {
-	(void)node;
+	if (node->sim->config->search && node->replica != NULL && node->sim->config->seed % 2 == 0)
+		return understate(node, letter);
 	if (letter->header->type == MINBFT_PREPARE) {
 		const struct message m = {
 		    .header = letter->header, .body = letter->body, .body_size = letter->body_size};

@@ -33,6 +33,12 @@ enum {
 	ABOUT_ANSWER,
 	ABOUT_READ,
 	ABOUT_VIEW,
+	ABOUT_OBLIGATION,
+	ABOUT_BODY,
+	ABOUT_CLOCK,
+	ABOUT_DECIDED,
+	ABOUT_LACKING,
+	ABOUT_REFUSAL,
 };
 
 /* A key for the table of votes. Only `view` has room for a hash. */

@@ -15,6 +15,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "attack.h"
 #include "conditions.h"
 #include "engine/base/systime.h"
 #include "novelty.h"
@@ -28,8 +29,10 @@ enum {
 	WALK_PATIENCE = 3,   /* a walk ends after so many phases in a row without a rare feature */
 	WALK_EVENTS = 30000, /* or after so many events */
 	FRESH_EVENTS = 300000, /* go to new clusters alone: at first every feature is rare */
-	FORK_EVENTS = 2000,    /* the cost of a fork, in events */
-	FAULTS_MAX = 8192,     /* of a branch */
+	ATTACKS_PART =
+	    4, /* attacks get one event for so many of the walks, whose events cost more */
+	FORK_EVENTS = 2000, /* the cost of a fork, in events */
+	FAULTS_MAX = 8192,  /* of a branch */
 	SECONDS_DEFAULT = 60,
 	HUNG_SECONDS = 300, /* of CPU time in one process: a step does not return */
 	SHRINK_RUNS = 300,
@@ -55,6 +58,8 @@ static struct shared {
 	uint64_t phases;
 	uint64_t depth_max; /* phases of one branch */
 	uint64_t effort;    /* in events */
+	uint64_t attacks;
+	uint64_t attacks_effort; /* not part of `effort` */
 	uint64_t cpu_us;
 	bool cut_short; /* the budget has ended an enumeration */
 	bool failed;
@@ -258,10 +263,10 @@ enumerate(struct sim *sim)
 /* ---- The first process ---------------------------------------------------------- */
 
 static void
-cluster_start(struct sim_config config)
+cluster_start(struct sim_config config, uint64_t number)
 {
 	struct sim_report report;
-	config.seed = config.seed * SEARCH_SEEDS_APART + shared->clusters++;
+	config.seed = config.seed * SEARCH_SEEDS_APART + number;
 	shared->seed = config.seed;
 	shared->faults_count = 0;
 	if (!branch_off())
@@ -270,10 +275,11 @@ cluster_start(struct sim_config config)
 		close(orders[i][1]);
 	config.planned = &cast;
 	config.drive = config.twins_rounds != 0 ? enumerate : walk;
-	/* It returns only in the copy in which a rule is broken. */
+	/* Unless it is an attack, it returns only in the copy in which a rule is broken. */
 	sim_run(&config, &report);
 	memcpy(shared->violation, report.violation, sizeof(shared->violation));
-	shared->failed = true;
+	shared->failed = report.failed;
+	shared->attacks_effort += 2 * report.events; /* it also runs undisturbed */
 	_exit(EXIT_SUCCESS);
 }
 
@@ -322,11 +328,16 @@ static void
 walks_make(const struct sim_config *config)
 {
 	uint64_t resumed = 0;
+	bool attacks = attack_applies(&config->protocol) && config->preset == PRESET_ALL;
 	for (; !is_over(); shared->walks++) {
 		struct parked *parked = parked_choose();
 		uint64_t effort = shared->effort;
+		if (attacks && ATTACKS_PART * shared->attacks_effort + FRESH_EVENTS < effort) {
+			cluster_start(*config, SEARCH_ATTACKS_FIRST + shared->attacks++);
+			continue;
+		}
 		if (parked == NULL || 2 * resumed + FRESH_EVENTS >= effort) {
-			cluster_start(*config);
+			cluster_start(*config, shared->clusters++ % SEARCH_ATTACKS_FIRST);
 			continue;
 		}
 		parked_resume(parked);
@@ -369,7 +380,7 @@ finding_explain(struct search_finding *finding, struct schedule *schedule)
 	printf("FAILED: %s\n", shared->violation);
 	(void)fflush(stdout);
 	finding->repeats = !shared->crashed;
-	if (shared->crashed || !granted.shrinks)
+	if (shared->crashed || !granted.shrinks || schedule->count == 0)
 		return;
 	schedule_init(&shortest);
 	uint32_t runs = shrink(config, &shortest, SHRINK_RUNS);
@@ -390,16 +401,16 @@ search_run(
 		granted.seconds = SECONDS_DEFAULT;
 	search_open(config);
 	if (config->twins_rounds != 0)
-		cluster_start(*config);
+		cluster_start(*config, shared->clusters++);
 	else
 		walks_make(config);
 	if (shared->troubled)
 		_exit(EXIT_TROUBLE);
 	conditions_print();
-	printf("clusters %" PRIu64 " walks %" PRIu64 " phases %" PRIu64 " deepest %" PRIu64
-	       " events %" PRIu64 " cpu %.1f s\n",
-	    shared->clusters, shared->walks, shared->phases, shared->depth_max, shared->effort,
-	    (double)shared->cpu_us / US_PER_S);
+	printf("clusters %" PRIu64 " attacks %" PRIu64 " walks %" PRIu64 " phases %" PRIu64
+	       " deepest %" PRIu64 " events %" PRIu64 " cpu %.1f s\n",
+	    shared->clusters, shared->attacks, shared->walks, shared->phases, shared->depth_max,
+	    shared->effort, (double)shared->cpu_us / US_PER_S);
 	bool reached = novelty_print();
 	if (shared->failed) {
 		finding_explain(finding, schedule);

@@ -2,18 +2,19 @@
 /* See search_draw.h. */
 #include "search_draw.h"
 
+#include "attack.h"
 #include "protocols/common/numbers.h"
+#include "search_moves.h"
 #include "search_rounds.h"
 #include "swarm_drawer.h"
 
 enum {
 	STREAM_CLUSTER = 31,
 	STREAM_PHASE = 32,
-	STEPS_MAX = 110,      /* steps are numbered in a byte, and a phase may have 90 */
-	TWINS_MAX = 12,	      /* nodes */
-	PARTED_MAX = 8,	      /* nodes whose partitions are enumerated */
-	LEAPS_USUAL = 12,     /* longer outages cost so much that they are rare */
-	OPEN_TIMEOUTS = 5000, /* the length of a fault that a later step ends */
+	STEPS_MAX = 110,  /* steps are numbered in a byte, and a phase may have 90 */
+	TWINS_MAX = 12,	  /* nodes */
+	PARTED_MAX = 8,	  /* nodes whose partitions are enumerated */
+	LEAPS_USUAL = 12, /* longer outages cost so much that they are rare */
 	VALUE_SMALL_SIZE = 64,
 	VALUE_OUTLINED_SIZE = 1400, /* batches of such values are hashed by their outlines */
 	MTU_CHEAP = 2000,   /* proposals fit, and envelopes take few pages, which forks must copy */
@@ -95,6 +96,19 @@ variants_draw(const struct sim_config *given, struct options *o, struct random *
 		o->instances = 2;
 }
 
+/* The strategies still come in turn. */
+static const struct sim_config *
+attack_draw(struct sim_config *config, struct random *r)
+{
+	config->search = false;
+	config->preset = PRESET_ATTACKS;
+	config->operations = 0;
+	config->seed += STRATEGIES_COUNT * random_below(r, SEARCH_SEEDS_APART);
+	if (PICK(r, 0, 1) && config->options.mode->durable)
+		config->options.data = "disk";
+	return config;
+}
+
 const struct sim_config *
 search_configure(const struct sim_config *given)
 {
@@ -105,6 +119,8 @@ search_configure(const struct sim_config *given)
 	struct random r;
 	random_init(&r, given->seed, STREAM_CLUSTER);
 	config = *given;
+	if (given->seed % SEARCH_SEEDS_APART >= SEARCH_ATTACKS_FIRST)
+		return attack_draw(&config, &r);
 	bool lies = random_below(&r, given->protocol.byzantine ? 2 : 8) == 0 || enumerates;
 	if (given->preset == PRESET_ALL)
 		config.preset = lies ? PRESET_SWARM_LIES : PRESET_SWARM;
@@ -155,13 +171,6 @@ search_configure(const struct sim_config *given)
 	if (given->drive != NULL)
 		config.drive = given->drive;
 	return &config;
-}
-
-static void
-lasting_add(struct drawer *d, struct fault f)
-{
-	f.end_ns = FAULT_NEVER;
-	add(d, f);
 }
 
 static void
@@ -227,27 +236,6 @@ search_cast_draw(struct sim *sim)
 }
 
 /* ---- Steps ---------------------------------------------------------------------- */
-
-/* Begins a step at once. Its faults end when the step `length` further on begins. */
-static void
-step_now(struct drawer *d, uint32_t length)
-{
-	d->step = (struct fault){
-	    .step = (uint8_t)(d->step.step + 1),
-	    .until = (uint8_t)(d->step.step + 1 + length),
-	    .end_ns = OPEN_TIMEOUTS * d->timeout_ns,
-	};
-}
-
-/* A step without faults. */
-static void
-wait_for(struct drawer *d, enum fault_cue cue)
-{
-	step_now(d, 1);
-	d->step.cue = (uint8_t)cue;
-	d->step.lag_ns = cue == CUE_TIME ? span(d, 4 * d->timeout_ns) : 0;
-	add(d, (struct fault){.kind = FAULT_LOAD});
-}
 
 static enum fault_cue
 any_cue(struct drawer *d)
@@ -608,7 +596,8 @@ habits_draw(struct drawer *d)
 	    steps_move, turns_move, turns_move, turns_move, turns_move, minority_move,
 	    minority_move, swarm_uneven_draw, swarm_strains_draw, twins_move, restarts_move,
 	    restarts_move, restarts_move, work_move, ghosts_move, ghosts_move, laggard_move,
-	    laggard_move, laggard_move, siege_move, siege_move};
+	    laggard_move, laggard_move, siege_move, siege_move, search_rolling_move,
+	    search_handover_move, search_starvation_move, search_starvation_move};
 	const struct fault_model *m = d->model;
 	uint32_t proposals = sim_type_mask(m->leader_type) | FAULT_ORDERED;
 	uint32_t votes = sim_type_mask(d->sim->config->protocol.known->vote_type);
@@ -618,6 +607,8 @@ habits_draw(struct drawer *d)
 	a->move = m->durable && chance(d, 12) ? blackouts_move : ANY_OF(d, moves);
 	if (d->liars != 0 && !a->has_puppets && chance(d, 40))
 		a->move = chance(d, 70) ? deceit_move : takeover_move;
+	if ((d->wrong_clock & d->replicas) != 0 && chance(d, 20))
+		a->move = search_clock_move;
 	if (a->worlds_count > 1 && chance(d, 40))
 		a->move = worlds_move;
 	if (chance(d, 40))
@@ -690,7 +681,8 @@ search_phase_draw(uint64_t seed)
 	}
 	for (uint32_t i = adversary.phase_first; i < d->schedule->count; i++) {
 		struct fault *f = &d->schedule->list[i];
-		if (f->kind == FAULT_LEAPS && adversary.move != siege_move && chance(d, 90))
+		if (f->kind == FAULT_LEAPS && adversary.move != siege_move &&
+		    adversary.move != search_starvation_move && chance(d, 90))
 			f->amount = 1 + f->amount % LEAPS_USUAL;
 	}
 }
@@ -704,7 +696,7 @@ search_liars_may_go_on(void)
 			return true;
 	}
 	return adversary.drawer.liars != 0 && !adversary.has_puppets &&
-	       chance(&adversary.drawer, 50);
+	       chance(&adversary.drawer, 80);
 }
 
 /* The next proposal reaches one replica only, which may also be the only one that clients reach. */
@@ -769,7 +761,10 @@ search_ending_draw(uint64_t seed, enum search_liars liars)
 	/* A liar's first lie may be its best, so many are tried from states that have seen none. */
 	if (adversary.has_puppets && chance(d, 70))
 		puppets_move(d);
-	if (liars == SEARCH_LIARS_GO_ON && chance(d, 70)) {
+	if (liars == SEARCH_LIARS_GO_ON && chance(d, 55)) {
+		search_policy_move(d);
+		ending = ENDING_PLAIN;
+	} else if (liars == SEARCH_LIARS_GO_ON && chance(d, 60)) {
 		step_now(d, 1);
 		search_reticence_draw(d);
 		deceit_move(d);

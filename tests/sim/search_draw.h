@@ -13,11 +13,12 @@ enum {
 	SEARCH_REPLICAS_MAX = 16,
 	SEARCH_SEEDS_APART =
 	    1000000, /* a cluster's seed is the search's times this, plus its number */
+	SEARCH_ATTACKS_FIRST = 900000, /* clusters from this number on are those of attack.h */
 };
 
 enum search_liars { SEARCH_LIARS_SILENT, SEARCH_LIARS_GO_ON };
 
-/* As swarm_configure(). It keeps a given `drive`. */
+/* As swarm_configure(). It keeps a given `drive`. The result may be for attack_configure(). */
 const struct sim_config *search_configure(const struct sim_config *given);
 /* Draws sim->schedule: the liars and their twins. The functions below continue that run. */
 void search_cast_draw(struct sim *sim);

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Lies that keep messages well-formed, so that they pass the screening. See swarm_drawer.h. */
-#include "swarm_drawer.h"
+#include "search_moves.h"
 
-enum { ALWAYS = 1000 };
+enum { ALWAYS = 1000, REIGN_BATCHES = 256 };
 
 static replica_set
 victims_draw(struct drawer *d)
@@ -45,4 +45,107 @@ search_reticence_draw(struct drawer *d)
 		    (uint8_t)(MESSAGE_PROTOCOL + below(d, m->type_last + 1U - MESSAGE_PROTOCOL));
 	if (chance(d, 60))
 		add(d, f);
+}
+
+/* ---- Policies ------------------------------------------------------------------- */
+
+static struct fault
+lie_to(const struct drawer *d, enum fault_kind kind, replica_set victims)
+{
+	return (struct fault){.kind = kind, .from = d->liars, .to = victims, .amount = ALWAYS};
+}
+
+static void
+types_withhold(struct drawer *d, replica_set victims, uint32_t types)
+{
+	struct fault f = lie_to(d, FAULT_SILENT, victims);
+	for (f.type = MESSAGE_PROTOCOL; f.type <= d->model->type_last; f.type++) {
+		if ((sim_type_mask(f.type) & types) != 0)
+			lasting_add(d, f);
+	}
+}
+
+/* Clients need the reply of a victim, which was proposed other batches and may miss the votes. */
+static void
+equivocation_policy(struct drawer *d, replica_set victim)
+{
+	struct fault f = lie_to(d, FAULT_BATCH, victim);
+	f.type = d->model->leader_type;
+	add(d, f);
+	lasting_add(d, lie_to(d, FAULT_SILENT, d->clients));
+	if (chance(d, 50))
+		add(d, (struct fault){.kind = FAULT_UNHEARD,
+			   .from = d->replicas,
+			   .to = victim,
+			   .amount = ~sim_type_mask(f.type)});
+	add(d, (struct fault){.kind = FAULT_LOAD, .amount = d->sim->options.clients});
+	wait_for(d, CUE_TIME);
+}
+
+/* A victim has to learn decisions by repair, in which the liars deceive it. */
+static void
+repair_policy(struct drawer *d, replica_set victim)
+{
+	const struct fault_model *m = d->model;
+	uint32_t proposals = sim_type_mask(m->leader_type);
+	types_withhold(d, victim, proposals);
+	add(d, lie_to(d, m->own_lies && chance(d, 40) ? FAULT_INVENT : FAULT_BATCH, victim));
+	if (chance(d, 70))
+		add(d, (struct fault){.kind = FAULT_UNHEARD,
+			   .from = d->replicas,
+			   .to = victim,
+			   .amount = d->sim->config->protocol.known->slot_votes & ~proposals});
+	for (uint32_t i = 0; i < 3; i++)
+		wait_for(d, CUE_TIME);
+}
+
+/* They propose, but leave out some other duties. */
+static void
+neglect_policy(struct drawer *d, replica_set victim)
+{
+	uint32_t types = (uint32_t)below(d, UINT32_MAX) & ~sim_type_mask(d->model->leader_type);
+	types_withhold(d, chance(d, 30) ? victim : d->replicas, types);
+	wait_for(d, CUE_ANSWERED);
+}
+
+/* They tell a victim what the others never hear, and then take part only in view changes. */
+static void
+secrecy_policy(struct drawer *d, replica_set victim)
+{
+	types_withhold(d, d->replicas, ~d->model->leaving);
+	if (d->model->own_lies)
+		add(d, lie_to(d, FAULT_INVENT, victim));
+	add(d, (struct fault){.kind = FAULT_LOAD, .amount = d->sim->options.clients});
+	step_now(d, 1);
+	d->step.lag_ns = d->timeout_ns / 2;
+	add(d, (struct fault){.kind = FAULT_LOAD});
+}
+
+/* A lie that goes unnoticed may do its harm only after many checkpoints. */
+static void
+attrition_policy(struct drawer *d, replica_set victim)
+{
+	(void)victim;
+	if (d->model->own_lies)
+		add(d, lie_to(d, FAULT_CERTIFICATE, d->replicas));
+	add(d, (struct fault){.kind = FAULT_LOAD, .amount = REIGN_BATCHES});
+	wait_for(d, CUE_LEFT);
+}
+
+void
+search_policy_move(struct drawer *d)
+{
+	static void (*const policies[])(struct drawer * d, replica_set victim) = {
+	    equivocation_policy, equivocation_policy, equivocation_policy, repair_policy,
+	    repair_policy, neglect_policy, neglect_policy, secrecy_policy, secrecy_policy,
+	    attrition_policy};
+	/* The faults of the last phase end with steps up to here. */
+	d->step.step += 20;
+	step_now(d, 1);
+	if (twins_of(d) != 0)
+		lasting_add(d, (struct fault){.kind = FAULT_CRASH, .from = twins_of(d)});
+	add(d, (struct fault){.kind = FAULT_LEADER, .from = d->liars, .to = d->liars});
+	wait_for(d, CUE_LOADED);
+	step_now(d, 4);
+	ANY_OF(d, policies)(d, one_of(d, d->replicas & ~d->liars));
 }

@@ -865,13 +865,12 @@ run_once(const struct sim_config *config, struct sim_report *report)
 void
 sim_run(const struct sim_config *config, struct sim_report *report)
 {
-	if (config->search) {
-		run_once(search_configure(config), report);
-		return;
-	}
+	if (config->search)
+		config = search_configure(config);
+	else if (preset_is_swarm(config->preset))
+		config = swarm_configure(config);
 	if (config->preset != PRESET_ATTACKS) {
-		run_once(
-		    preset_is_swarm(config->preset) ? swarm_configure(config) : config, report);
+		run_once(config, report);
 		return;
 	}
 	run_once(attack_configure(config, ATTACK_OMITTED), report);

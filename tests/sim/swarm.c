@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "novelty.h"
+#include "obligation.h"
 #include "protocols/common/numbers.h"
 #include "protocols/common/wire.h"
 #include "search_rounds.h"
@@ -19,6 +20,8 @@ enum {
 	LEAP_TIMEOUTS = 32,
 	LEAP_HOPS = 12, /* between two leaps: enough for a view change */
 	SPEED_ROUNDS = 20,
+	CALM_TIMEOUTS = 4,
+	CALM_HOPS = 32, /* of a request that meets several collisions */
 	SEARCH_INTERVAL_MAX = 16,
 };
 
@@ -461,6 +464,31 @@ speed_judge(struct sim *sim)
 			      "operation takes over half a view timeout");
 }
 
+/* Replicas that order requests by arrival resolve a reordering by messages, without a timer. */
+static void
+latency_judge(struct sim *sim)
+{
+	const struct sim_surroundings *a = &sim->around;
+	uint64_t most_ns = CALM_HOPS * (a->delay_min_ns + a->delay_spread_ns) +
+			   sim->plan.protocol.batch_timeout_ns;
+	uint32_t late = 0;
+	if (sim->sequencers_count == 0 || sim->config->protocol.byzantine || sim->liars != 0 ||
+	    sim->service.impaired != 0 || play.reached != 0 || sim->options.data != NULL ||
+	    sim->options.clients > 4 || swarm_is_strained(sim->config->preset, sim->config->seed))
+		return;
+	elapse(sim, CALM_TIMEOUTS * sim->options.view_timeout_ns);
+	for (uint32_t i = 0; i < SPEED_ROUNDS; i++) {
+		uint64_t begun_ns = sim->now_ns;
+		ask(sim, sim->options.clients);
+		sim_serve(sim);
+		late += sim->now_ns - begun_ns > most_ns;
+	}
+	if (late > SPEED_ROUNDS / 4)
+		sim_fail(sim,
+		    "speed: nothing is faulty, but %u of %d rounds of requests wait for a timer",
+		    late, SPEED_ROUNDS);
+}
+
 void
 swarm_play(struct sim *sim)
 {
@@ -495,7 +523,9 @@ swarm_drive(struct sim *sim)
 	if (sim->config->search) {
 		sim->operations = sim->oracle.asked;
 		sim_serve(sim);
+		obligation_await(sim);
 		trace_note(sim, "all clients are answered, and ask again");
+		latency_judge(sim);
 	}
 	replica_set hindered = play.cut_off != 0 ? play.cut_off : play.slow;
 	if (hindered != 0 && play.reached == 0 && hindered == sim->service.impaired &&

@@ -1,0 +1,50 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The steps of a search, and those of its moves that depend on no habit. See search_draw.h. */
+#ifndef OSKR_TESTS_SIM_SEARCH_MOVES_H
+#define OSKR_TESTS_SIM_SEARCH_MOVES_H
+
+#include "swarm_drawer.h"
+
+enum { OPEN_TIMEOUTS = 5000 }; /* the length of a fault that a later step ends */
+
+/* Begins a step at once. Its faults end when the step `length` further on begins. */
+static inline void
+step_now(struct drawer *d, uint32_t length)
+{
+	d->step = (struct fault){
+	    .step = (uint8_t)(d->step.step + 1),
+	    .until = (uint8_t)(d->step.step + 1 + length),
+	    .end_ns = OPEN_TIMEOUTS * d->timeout_ns,
+	};
+}
+
+/* A step without faults. */
+static inline void
+wait_for(struct drawer *d, enum fault_cue cue)
+{
+	step_now(d, 1);
+	d->step.cue = (uint8_t)cue;
+	d->step.lag_ns = cue == CUE_TIME ? span(d, 4 * d->timeout_ns) : 0;
+	add(d, (struct fault){.kind = FAULT_LOAD});
+}
+
+static inline void
+lasting_add(struct drawer *d, struct fault f)
+{
+	f.end_ns = FAULT_NEVER;
+	add(d, f);
+}
+
+/* Replicas lose their memory one after another, until few have witnessed how the view began. */
+void search_rolling_move(struct drawer *d);
+/* Clients pause during a change of leader, and ask before the new one has committed anything. */
+void search_handover_move(struct drawer *d);
+/* A replica gets no batches, or nothing of one peer, while the others work and then change views.
+ */
+void search_starvation_move(struct drawer *d);
+/* The replica with the wrong clock gets to lead. */
+void search_clock_move(struct drawer *d);
+/* search_lies.c: the liars take over a working cluster, and keep to one policy for good. */
+void search_policy_move(struct drawer *d);
+
+#endif

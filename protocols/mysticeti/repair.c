@@ -490,7 +490,8 @@ backer_retry(struct mysticeti *r, uint16_t backer)
 		return;
 	for (uint32_t i = 0; i < d->pending_count; i++) {
 		struct dag_block *b = d->pending[i];
-		if (!set_has(b->backers, backer) || r->repair.ticks <= b->tick + transit_ticks(r))
+		if (!set_has(b->backers, backer) ||
+		    r->repair.ticks <= b->tick + MYSTICETI_TICKS + transit_ticks(r))
 			continue;
 		b->asked &= ~replica_bit(backer);
 		b->asks = (uint16_t)min_u32(b->asks, 2 * ASK_DOUBLINGS - 1);

@@ -33,6 +33,9 @@ enum mark {
 	MARK_COMMIT,
 	MARK_BASE,
 	MARK_WAIT,
+	MARK_CLAIMED,
+	MARK_ASKED, /* this and the next are kept per pair of replicas */
+	MARK_NAMED,
 	MARKS_COUNT
 };
 
@@ -69,12 +72,20 @@ mark_at(struct sim *sim, uint32_t mark, uint16_t replica)
 	return votes_word(&sim->oracle.votes, about(0, ABOUT_MARK, replica, mark));
 }
 
+static uint64_t
+mark_swap(struct sim *sim, enum mark mark, uint16_t replica, uint64_t value)
+{
+	uint64_t *word = mark_at(sim, mark, replica);
+	uint64_t before = *word;
+	*word = value;
+	return before;
+}
+
 /* The `now` at which the mark took this value. */
 static uint64_t
 mark_since(struct sim_node *node, enum mark mark, uint64_t value, uint64_t now)
 {
-	bool same = *mark_at(node->sim, mark, node->index) == value;
-	*mark_at(node->sim, mark, node->index) = value;
+	bool same = mark_swap(node->sim, mark, node->index, value) == value;
 	uint64_t *since = mark_at(node->sim, MARKS_COUNT + mark, node->index);
 	*since = same ? min_u64(*since, now) : now;
 	return *since;
@@ -445,6 +456,27 @@ wait_judge(struct sim_node *node, const struct mysticeti *r)
 		    node->index, r->own.next - 1);
 }
 
+/* On any network, a claimant shows the commits that it relies on. */
+static void
+claimant_judge(struct sim_node *node, const struct mysticeti *r)
+{
+	struct sim *sim = node->sim;
+	uint64_t slot = min_u64(r->repair.claimed, r->order.cursor.slot);
+	uint64_t needed = min_u64(slot, mark_swap(sim, MARK_CLAIMED, node->index, slot));
+	for (uint16_t i = 0; slot > 0 && i < r->dag.n; i++) {
+		const struct peer *peer = &r->peers[i];
+		uint16_t pair = (uint16_t)(node->index * r->dag.n + i);
+		uint64_t due_ns = peer->share.newest_due_ns;
+		bool asked = mark_swap(sim, MARK_ASKED, pair, due_ns) != due_ns;
+		bool named = mark_swap(sim, MARK_NAMED, pair, peer->have.seq) != peer->have.seq;
+		if (asked && !named && peer->slot < needed && set_has(correct_of(sim), i))
+			sim_fail(sim,
+			    "spread: a claim of replica %u needs slot %" PRIu64
+			    ", but it names no blocks to %u",
+			    node->index, needed, i);
+	}
+}
+
 /* An author's word alone takes one cell per round. Pruning forgets who else has backed a block. */
 static void
 twin_judge(struct sim_node *node, const struct mysticeti *r, const struct dag_block *b)
@@ -469,6 +501,7 @@ lemmas_judge(struct sim_node *node, const struct mysticeti *r)
 	pace_judge(node, r);
 	spread_judge(node, r);
 	wait_judge(node, r);
+	claimant_judge(node, r);
 	if (d->pending_count > 0) {
 		contested_judge(node, d->pending[word % d->pending_count]);
 		twin_judge(node, r, d->pending[word % d->pending_count]);

@@ -164,6 +164,7 @@ confidant_of(const struct sim *sim, struct block_name name)
 	uint64_t word = sim_draw(sim, name.round, LANES + name.author);
 	if (!set_has(sim->liars, name.author) || word % 100 >= puppets.style.late_percent)
 		return AUTHORS;
+	check(sim->replicas_count > 0);
 	return (uint16_t)((word >> 32) % sim->replicas_count);
 }
 

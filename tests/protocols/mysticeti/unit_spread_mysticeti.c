@@ -34,7 +34,7 @@ static void
 cluster_start(void)
 {
 	leaving.count = 0;
-	for (uint16_t i = 0; i < CORRECT; i++) {
+	for (uint16_t i = 0; i < (uint16_t)CORRECT; i++) {
 		r = replicas[i];
 		start((struct rig){.way = EVENT_MESSAGE, .self = i, .sent = sent});
 		r->own.round = UINT32_MAX;
@@ -61,7 +61,7 @@ cluster_run(uint64_t span_ns, replica_set deaf)
 		arriving.count = leaving.count;
 		leaving.count = 0;
 		rig.wall_us = rig.now_ns / 1000;
-		for (uint16_t i = 0; i < CORRECT; i++) {
+		for (uint16_t i = 0; i < (uint16_t)CORRECT; i++) {
 			r = replicas[i];
 			r->repair.top = 0;
 			for (uint32_t k = 0; k < arriving.count; k++) {
@@ -77,7 +77,7 @@ static bool
 all_accept(char author, uint64_t round)
 {
 	bool all = true;
-	for (uint16_t i = 0; i < CORRECT; i++)
+	for (uint16_t i = 0; i < (uint16_t)CORRECT; i++)
 		all &= dag_first(&replicas[i]->dag, round, author_of(author)) != NULL;
 	return all;
 }
@@ -118,7 +118,7 @@ uncited_blocks_do_not_put_off_the_deciding_one(void)
 {
 	private_commit();
 	rig.way = EVENT_REMEMBERED;
-	for (uint8_t i = 1; i <= 4 * MYSTICETI_NAMES; i++) {
+	for (uint8_t i = 1; i <= (uint8_t)(4 * MYSTICETI_NAMES); i++) {
 		struct datum twin = block_at(2, "f:acdef", 0);
 		twin.header.digest[1] = i;
 		CU_ASSERT(give(twin, false));

@@ -73,6 +73,7 @@ struct protocol_config {
 	bool timed;	      /* client: its operations need the time that all replicas agree on */
 	uint32_t held_max; /* requests, or a client's results, held at once; 0: as memory allows */
 	bool batches_alternate;	     /* large ones take half of the clients: requests_fill_half() */
+	uint8_t table_halvings;	     /* see protocol_table(); 0 outside simulations */
 	uint32_t large_batch_stride; /* only one slot in so many has the full size; 0: all */
 	uint32_t settings[PROTOCOL_SETTINGS_MAX]; /* the values of protocol.settings */
 	const struct peers *const *peers;	  /* read it by protocol_peers() */
@@ -80,6 +81,13 @@ struct protocol_config {
 	uint16_t repliers_count;       /* replicas that answer a first transmission; 0: all */
 	const struct sharing *sharing; /* protocols/common/cell.h; NULL outside the testbed */
 };
+
+/* How much of a table of constant capacity is used. A search shrinks it, so that it gets full. */
+static inline uint32_t
+protocol_table(const struct protocol_config *config, uint32_t capacity)
+{
+	return ((capacity - 1) >> config->table_halvings) + 1;
+}
 
 static inline void
 protocol_retime(struct protocol_config *config, const struct timing *timing)

@@ -102,7 +102,8 @@ static uint64_t
 ring_size(const struct protocol_config *config)
 {
 	uint64_t least = 8ull * room_of(config);
-	return least > KEPT_SIZE ? least : KEPT_SIZE;
+	uint32_t usual = protocol_table(config, KEPT_SIZE);
+	return least > usual ? least : usual;
 }
 
 static size_t
@@ -175,7 +176,7 @@ ring_reserve(struct sequencer *s, uint32_t bytes)
 static void
 keep(struct sequencer *s, uint32_t bytes)
 {
-	if (s->number + 1 - s->first >= KEPT_MAX)
+	if (s->number + 1 - s->first >= protocol_table(&s->config, KEPT_MAX))
 		s->first++;
 	s->list[++s->number % KEPT_MAX] = (struct kept){.at = s->written, .size = bytes};
 	s->written += bytes;

@@ -49,7 +49,8 @@ static uint32_t
 entries_count(const struct protocol_config *config)
 {
 	return config->window + 1 +
-	       min_u32(config->slots_count, QUEUE_SIZE_MAX / config->batch_size_max);
+	       min_u32(config->slots_count,
+		   protocol_table(config, QUEUE_SIZE_MAX) / config->batch_size_max);
 }
 
 static size_t

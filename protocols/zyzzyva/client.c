@@ -159,7 +159,7 @@ commit(struct client *c, uint32_t index, const struct gathered *g, struct outbox
 static struct gathered *
 gathered_of(const struct client *c, const struct commit_head *head)
 {
-	return &path_of(c)->gathered[head->seq % GATHERED_COUNT];
+	return &path_of(c)->gathered[head->seq % protocol_table(&c->ops.config, GATHERED_COUNT)];
 }
 
 static bool

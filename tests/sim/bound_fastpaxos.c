@@ -50,6 +50,26 @@ bound_fastpaxos(struct oracle *o, uint16_t node, const struct message *m)
 		vote_count(&o->sim->nodes[node], h->view, h->seq + i - 1, words[i]);
 }
 
+/* The requests of one client cannot collide, so a healed cluster returns to the fast path. */
+static void
+path_judge(struct sim_node *node, const struct vr *r)
+{
+	enum { CLASSIC_MAX = 12, HEALING_TIMEOUTS = 2 };
+	struct sim *sim = node->sim;
+	const struct fastpaxos *f = fastpaxos_of(r);
+	if (sim->now_ns <
+		sim->around.horizon_ns + HEALING_TIMEOUTS * sim->options.view_timeout_ns ||
+	    sim->options.clients > 1 || sim->active_count > 0 || node->disk != NULL ||
+	    sim_recovers(sim))
+		return;
+	uint64_t key = with_seq(about(0, ABOUT_MARK, node->index, r->me.view), f->slots_fast);
+	(void)votes_add(&sim->oracle.votes, key, f->slots_classic);
+	if (f->slots_classic > *votes_word(&sim->oracle.votes, key) + CLASSIC_MAX)
+		sim_fail(sim,
+		    "speed: nothing is faulty or concurrent, but replica %u needs classic rounds",
+		    node->index);
+}
+
 void
 state_fastpaxos(struct sim_node *node, uint16_t instance, bool opened)
 {
@@ -58,6 +78,8 @@ state_fastpaxos(struct sim_node *node, uint16_t instance, bool opened)
 	if (!o->sim->config->search || o->sim->replicas_count == 1)
 		return;
 	state_speculative(node, instance, opened);
+	if (!opened)
+		path_judge(node, r);
 	if (opened && (r->lost || node->damaged_ever)) {
 		uint64_t voted = *views(o, VIEWS_VOTED);
 		*views(o, VIEWS_FORGOTTEN) = voted;

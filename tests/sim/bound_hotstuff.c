@@ -277,6 +277,15 @@ gauges_report(const struct chain *r)
 	uint64_t stable = min_u64(stable_height(r), height);
 	if (r->whole && r->tip_height >= height)
 		novelty_gauge("certified blocks above the commit", height - r->committed, 0);
+	uint32_t wants = 0;
+	for (uint32_t i = 0; i < CHAIN_WANTS_MAX; i++)
+		wants += r->wants[i].height != 0;
+	novelty_gauge("blocks being fetched", wants, CHAIN_WANTS_MAX);
+	novelty_gauge("clients with bad MACs", r->complained_count,
+	    protocol_table(&r->me.config, CHAIN_COMPLAINED_MAX));
+	if (has_final_votes(r) && r->view > r->finality.view)
+		novelty_gauge(
+		    "views with open tallies", r->view - r->finality.view, CHAIN_FINAL_VIEWS);
 	novelty_gauge("blocks in the tree", r->tree.used_count, 0);
 	novelty_gauge(
 	    "heights above the checkpoint", height - stable, 2 * r->interval + r->reserve);

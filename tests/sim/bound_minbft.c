@@ -31,15 +31,17 @@ tracks_judge(struct sim_node *node, const struct minbft *r)
 static void
 budget_judge(struct sim_node *node, const struct minbft *r)
 {
-	enum { VIEW_VALUES = 3, VIEWS_SHARE = 512 };
+	enum { VIEW_VALUES = 3, VIEWS_SHARE = 512, VIEWS_MAX = VIEWS_UNSLOWED + 40 };
 	const struct track *base = &r->streams[node->index].base;
 	uint64_t views = r->said.change - base->view;
 	if (r->silent || r->said.counter < base->counter)
 		return;
 	uint64_t spent = r->said.counter - base->counter;
+	novelty_gauge("views beyond the checkpoint", r->views_failed, MINBFT_STARTS);
+	novelty_gauge("own messages not yet read",
+	    r->said.counter - r->streams[node->index].at.counter, MINBFT_UNLOOPED);
 	novelty_gauge("counter values beyond the checkpoint", spent, 0);
-	if (VIEW_VALUES * r->views_failed > VIEWS_SHARE ||
-	    spent > r->ring_size - VIEWS_SHARE + VIEW_VALUES * views)
+	if (r->views_failed > VIEWS_MAX || spent > r->ring_size - VIEWS_SHARE + VIEW_VALUES * views)
 		sim_fail(node->sim,
 		    "budget: replica %u has used %" PRIu64 " counter values in %" PRIu64
 		    " views beyond its checkpoint",

@@ -2,6 +2,7 @@
 /* Where NeoBFT's views begin, and what its logs can prove. See promise.h. One thread. */
 #include <inttypes.h>
 
+#include "novelty.h"
 #include "promise.h"
 #include "protocols/neobft/replica.h"
 
@@ -135,6 +136,10 @@ state_neobft(struct sim_node *node, uint16_t instance, bool opened)
 	if (node->sim->config->search && !opened && r->active &&
 	    node->sim->report->faults[FAULT_CORRUPT] == 0)
 		macs_judge(node, r);
+	uint32_t unstable = 0;
+	for (uint32_t i = 0; i < NEOBFT_UNSTABLE_MAX; i++)
+		unstable += r->recent[i] > r->stable;
+	novelty_gauge("unstable checkpoints", unstable, NEOBFT_UNSTABLE_MAX);
 	if (node->sim->config->search)
 		stable_judge(node, r);
 	if (node->sim->config->search && r->starting && r->offered.present &&

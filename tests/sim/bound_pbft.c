@@ -255,6 +255,10 @@ votes_judge(struct sim_node *node, const struct pbft *r)
 		const struct slot *s = &r->slots[seq % r->slots_count];
 		if (s->seq != seq)
 			continue;
+		if (seq == r->committed + 1) {
+			novelty_gauge("pinned batches of a slot", s->q.pins_count, QSET_PINS_MAX);
+			novelty_gauge("batches in a slot's Q", s->q.count, QSET_MAX);
+		}
 		if (sim->liars != 0 && seq >= r->executed)
 			bodies_judge(node, r, s);
 		if (sim->liars != 0 && s->committed)

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "engine/api/quorum.h"
+#include "novelty.h"
 #include "obligation.h"
 #include "promise.h"
 #include "protocols/zyzzyva/decide.h"
@@ -122,6 +123,11 @@ state_zyzzyva(struct sim_node *node, uint16_t instance, bool opened)
 		history_judge(node, r);
 	if (node->sim->now_ns > node->sim->around.horizon_ns)
 		obligations_judge(node, r);
+	const struct slot *last = ledger_find(r, r->top);
+	uint32_t bodies = 0;
+	for (uint32_t i = 0; last != NULL && i < ZYZZYVA_BANKS; i++)
+		bodies += last->banks[i].full;
+	novelty_gauge("batches of a slot", bodies, ZYZZYVA_BANKS);
 	/* Premise 1 of the proof in decide.h. */
 	if (!r->resumed && r->active && r->held.head.view != r->me.view)
 		sim_fail(node->sim, "certificates: replica %u holds none of its view %" PRIu64,

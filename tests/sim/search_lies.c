@@ -112,7 +112,7 @@ neglect_policy(struct drawer *d, replica_set victim)
 static void
 secrecy_policy(struct drawer *d, replica_set victim)
 {
-	types_withhold(d, d->replicas, ~d->model->leaving);
+	types_withhold(d, d->replicas, ~(d->model->leaving | d->model->alarm));
 	if (d->model->own_lies)
 		add(d, lie_to(d, FAULT_INVENT, victim));
 	add(d, (struct fault){.kind = FAULT_LOAD, .amount = d->sim->options.clients});
@@ -127,9 +127,10 @@ attrition_policy(struct drawer *d, replica_set victim)
 {
 	(void)victim;
 	if (d->model->own_lies)
-		add(d, lie_to(d, FAULT_CERTIFICATE, d->replicas));
+		lasting_add(d, lie_to(d, FAULT_CERTIFICATE, d->replicas));
 	add(d, (struct fault){.kind = FAULT_LOAD, .amount = REIGN_BATCHES});
-	wait_for(d, CUE_LEFT);
+	for (uint32_t i = 0; i < 2; i++)
+		wait_for(d, CUE_LEFT);
 }
 
 void

@@ -13,8 +13,8 @@ search_rolling_move(struct drawer *d)
 	struct fault f = {.kind = m->amnesia ? FAULT_AMNESIA : off_kind(d), .end_ns = m->delay_ns};
 	uint64_t next = below(d, m->replicas_count);
 	uint32_t stride = chance(d, 50) ? 1 : m->replicas_count - 1U;
-	uint32_t count = min_u32(m->replicas_count + 1U, ROLLING_MAX);
-	step_now(d, count + 1);
+	uint32_t count = 2 + (uint32_t)below(d, min_u32(m->replicas_count, ROLLING_MAX));
+	step_now(d, 2 * count + 1);
 	add(d,
 	    (struct fault){.kind = chance(d, 50) ? FAULT_QUIET : FAULT_LOAD, .from = d->clients});
 	for (uint32_t i = 0; i < count && !m->single; i++, next += stride) {
@@ -28,14 +28,21 @@ search_rolling_move(struct drawer *d)
 void
 search_handover_move(struct drawer *d)
 {
-	struct fault outage = {.kind = off_kind(d), .end_ns = d->timeout_ns};
+	struct fault outage = {.kind = off_kind(d), .end_ns = 2 * d->timeout_ns};
 	for (uint64_t left = 1 + below(d, 3); left > 0; left--) {
 		wait_for(d, CUE_LOADED);
-		step_now(d, 3);
+		uint32_t interim = (uint32_t)below(d, 2); /* a leader of which clients never hear */
+		step_now(d, 3 + 2 * interim);
 		add(d, (struct fault){.kind = FAULT_QUIET, .from = d->clients});
 		wait_for(d, CUE_TIME);
+		outage.from = d->model->durable && chance(d, 50) ? d->replicas : ROLE_LEADER;
+		if (interim > 0) {
+			add(d, outage);
+			wait_for(d, CUE_PROPOSED);
+			wait_for(d, CUE_EXECUTED);
+			outage.from = ROLE_ACTOR;
+		}
 		step_now(d, 2);
-		outage.from = d->model->durable && chance(d, 70) ? d->replicas : ROLE_LEADER;
 		add(d, outage);
 		add(d, (struct fault){.kind = FAULT_UNHEARD,
 			   .from = d->all,

@@ -21,7 +21,7 @@ enum {
 	LEAP_HOPS = 12, /* between two leaps: enough for a view change */
 	SPEED_ROUNDS = 20,
 	CALM_TIMEOUTS = 4,
-	CALM_HOPS = 32, /* of a request that meets several collisions */
+	CALM_HOPS = 16, /* of a request that meets several collisions */
 	SEARCH_INTERVAL_MAX = 16,
 };
 

@@ -132,6 +132,8 @@ scarcity_draw(struct sim *sim)
 	if (PICK(&r, 0, 0, 0, 1))
 		sim->client_result_size_max = RESULT_SMALL_SIZE;
 	sim->loops_max = PICK(&r, 0, 1, 2);
+	if (sim->config->search)
+		plan->protocol.table_halvings = (uint8_t)PICK(&r, 4, 8, 8);
 	trace_note(sim,
 	    "strained: %u client nodes, held %u, waiting %u, assemblies %u, results %u, loops %u%s",
 	    sim->clients_count, plan->protocol.held_max, plan->archive.waiting_max,

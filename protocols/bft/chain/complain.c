@@ -25,8 +25,8 @@ client_note(struct chain *r, uint16_t client, uint16_t replica)
 		if (r->complained[i] == client)
 			return;
 	}
-	if (r->complaints_of[replica] >= CHAIN_COMPLAINTS_MAX ||
-	    r->complained_count == CHAIN_COMPLAINED_MAX)
+	if (r->complaints_of[replica] >= protocol_table(&r->me.config, CHAIN_COMPLAINTS_MAX) ||
+	    r->complained_count == protocol_table(&r->me.config, CHAIN_COMPLAINED_MAX))
 		return;
 	r->complaints_of[replica]++;
 	r->complained[r->complained_count++] = client;

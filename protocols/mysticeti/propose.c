@@ -14,6 +14,7 @@ enum {
 	TARDY_TURNS = 8,   /* times n rounds: a leader that outlasted a wait is not waited for */
 	USUAL_ROUNDS = 8,  /* beyond the last commit; an indirect decision fits in them */
 	WAIT_DOUBLINGS = 6,
+	GENTLE_ROUNDS = 40,   /* of the last stage; the rest outlast any outage */
 	HEAD_START_PART = 64, /* of a round trip: for a block's segments, before deferred replies */
 };
 
@@ -56,7 +57,8 @@ wait_ns(const struct mysticeti *r, uint64_t round)
 	if (is_overtaken(d, round))
 		return 0;
 	bool hasty = late <= dag_rounds_hasty(config);
-	doublings += (late - min_u64(late, dag_rounds_timed(config))) / 4;
+	uint64_t last_stage = late - min_u64(late, dag_rounds_timed(config));
+	doublings += last_stage / 4 + last_stage - min_u64(last_stage, GENTLE_ROUNDS);
 	for (uint16_t i = 0; i < d->n; i++) {
 		bool lively = d->authors[i].latest + LIVELY_ROUNDS >= round &&
 			      (r->peers[i].tardy_until <= round || late > 0);
@@ -64,7 +66,9 @@ wait_ns(const struct mysticeti *r, uint64_t round)
 	}
 	if (!rule_awaits(d, round, expected))
 		return 0;
-	return config->round_trip_ns + (config->view_timeout_ns / WAIT_PART << doublings);
+	uint64_t part_ns =
+	    min_u64(config->view_timeout_ns / WAIT_PART, TIME_NEVER / 4 >> doublings);
+	return config->round_trip_ns + (part_ns << doublings);
 }
 
 static struct dag_block *
@@ -163,18 +167,19 @@ head_write(const struct mysticeti *r, uint8_t *body, uint64_t round)
 	}
 }
 
-/* After a pause a leader's parents are old, and its own commit would void a batch with the time. */
+/* After a pause a leader's parents are old, and its own commit would void or retime its batch. */
 static bool
-would_be_void(const struct mysticeti *r)
+would_be_mistimed(const struct mysticeti *r)
 {
 	uint32_t leaders = mysticeti_leaders(&r->me.config);
 	bool leads = false;
 	for (uint32_t i = 0; i < leaders; i++)
 		leads |= mysticeti_leader(&r->me.config, r->own.round * leaders + i) ==
 			 r->me.config.self;
-	return leads &&
-	       r->me.wall_us > mysticeti_parents_time(&r->dag, r->own.draft, r->own.round) +
-				   BATCH_TIME_AHEAD_US;
+	if (!leads)
+		return false;
+	uint64_t us = mysticeti_parents_time(&r->dag, r->own.draft, r->own.round);
+	return r->me.wall_us > us + BATCH_TIME_AHEAD_US || r->me.wall_us + BATCH_TIME_AHEAD_US < us;
 }
 
 static void
@@ -214,7 +219,7 @@ mysticeti_propose(struct mysticeti *r, struct outbox *out)
 	r->own.outdated = true;
 	head_write(r, r->own.draft, r->own.round);
 	if (count > 0 && *dag_batches(&r->dag, self, self) < DAG_OWN_BATCHES &&
-	    !(r->requests.timed && would_be_void(r))) {
+	    !(r->requests.timed && would_be_mistimed(r))) {
 		uint8_t *batch = r->own.draft + r->own.draft_size;
 		requests_write(&r->requests, batch, count);
 		mysticeti_carry(r, (struct dag_ref){r->own.round, self, NULL}, batch, size);

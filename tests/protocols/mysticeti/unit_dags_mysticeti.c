@@ -311,12 +311,12 @@ slow_leader_await(uint64_t suspect_until)
 	round_give(round, "c:bcd d:bcd");
 	rig.way = EVENT_MESSAGE;
 	timers_run();
-	rig.now_ns += 8000ULL * TIMEOUT_NS;
+	rig.now_ns += 130000000ULL * TIMEOUT_NS;
 	timers_run();
 	CU_ASSERT_EQUAL(r->own.round, round);
 	time_pass(TIMEOUT_NS);
 	CU_ASSERT(r->dag.stuck > 0); /* which ends the suspicion */
-	rig.now_ns += 1000ULL * TIMEOUT_NS;
+	rig.now_ns += 10000000ULL * TIMEOUT_NS;
 	timers_run();
 	CU_ASSERT_EQUAL(r->own.round, round + 1);
 	CU_ASSERT_EQUAL(r->figures.timeouts, 1);
@@ -548,7 +548,29 @@ replay_reaches_every_answered_batch(void)
 	CU_ASSERT_EQUAL(r->order.executed, 2ULL * SHORT_INTERVAL + 1);
 }
 
+static void
+a_corrected_clock_counts_at_once(void)
+{
+	static const char *const texts[] = {"a:abcd", "b:abcd", "c:abcd", "d:abcd"};
+	const uint64_t true_us = 100ULL * BATCH_TIME_AHEAD_US;
+	const struct draft draft = {
+	    .type = MESSAGE_REQUEST, .view = REQUEST_TIMED, .seq = 1 << 16 | 'r'};
+	start((struct rig){.way = EVENT_REMEMBERED, .wall_us = true_us});
+	for (uint32_t i = 0; i < 3 * N; i++)
+		CU_ASSERT(give(block_at(1 + i / N, texts[i % N], 2 * true_us), false));
+	rig.way = EVENT_MESSAGE;
+	CU_ASSERT(give((struct datum){.header = member_header(&r->me, 0, &draft)}, false));
+	for (uint64_t round = 4; round < 12 && strstr(rig.log, "r256") == NULL; round++) {
+		timers_run();
+		for (uint32_t i = 1; i < N; i++)
+			CU_ASSERT(give(block_at(round, texts[i], true_us), false));
+	}
+	CU_ASSERT(strstr(rig.log, "r256") != NULL);
+	CU_ASSERT_EQUAL(rig.time_us, true_us);
+}
+
 static const struct unit_story stories[] = {
+    {"a corrected clock counts at once", a_corrected_clock_counts_at_once},
     {"each rule keeps replicas from disagreeing", each_rule_keeps_replicas_from_disagreeing},
     {"the horizon follows the last commit", the_horizon_follows_the_last_commit},
     {"a laggard omits no undecided round", a_laggard_omits_no_undecided_round},

@@ -67,8 +67,7 @@ verdicts_judge(struct sim_node *node, const struct minbft *r)
 	}
 }
 
-/* A batch from a clock that is an hour behind is accepted only if that clock has seemed right
- * since. */
+/* A batch that is an hour old is accepted only if its proposer's clock has seemed right since. */
 static void
 times_judge(struct sim_node *node, const struct minbft *r)
 {

@@ -96,16 +96,16 @@ variants_draw(const struct sim_config *given, struct options *o, struct random *
 		o->instances = 2;
 }
 
-/* The strategies still come in turn. */
+/* The strategies come in turn: all with disks, then all without. */
 static const struct sim_config *
 attack_draw(struct sim_config *config, struct random *r)
 {
 	config->search = false;
 	config->preset = PRESET_ATTACKS;
 	config->operations = 0;
-	config->seed += STRATEGIES_COUNT * random_below(r, SEARCH_SEEDS_APART);
-	if (PICK(r, 0, 1) && config->options.mode->durable)
+	if (config->seed / STRATEGIES_COUNT % 2 == 0 && config->options.mode->durable)
 		config->options.data = "disk";
+	config->seed += STRATEGIES_COUNT * random_below(r, SEARCH_SEEDS_APART);
 	return config;
 }
 

@@ -2,7 +2,11 @@
 /* Lies that keep messages well-formed, so that they pass the screening. See swarm_drawer.h. */
 #include "search_moves.h"
 
-enum { ALWAYS = 1000, REIGN_BATCHES = 256 };
+enum {
+	ALWAYS = 1000,
+	REIGN_BATCHES = 256,
+	STEPS_SKIPPED = 20, /* so that the background faults of the last phase end */
+};
 
 static replica_set
 victims_draw(struct drawer *d)
@@ -133,15 +137,22 @@ attrition_policy(struct drawer *d, replica_set victim)
 		wait_for(d, CUE_LEFT);
 }
 
+/* They lie in view changes to a replica that lacks the batches in question. */
+static void
+starvation_policy(struct drawer *d, replica_set victim)
+{
+	(void)victim;
+	search_starvation_move(d);
+}
+
 void
 search_policy_move(struct drawer *d)
 {
 	static void (*const policies[])(struct drawer * d, replica_set victim) = {
 	    equivocation_policy, equivocation_policy, equivocation_policy, repair_policy,
 	    repair_policy, neglect_policy, neglect_policy, secrecy_policy, secrecy_policy,
-	    attrition_policy};
-	/* The faults of the last phase end with steps up to here. */
-	d->step.step += 20;
+	    attrition_policy, starvation_policy};
+	d->step.step += STEPS_SKIPPED;
 	step_now(d, 1);
 	if (twins_of(d) != 0)
 		lasting_add(d, (struct fault){.kind = FAULT_CRASH, .from = twins_of(d)});

@@ -13,6 +13,7 @@ enum {
 	FLAG_UNABLE = 1 << 1, /* the sender recovers, or hears no quorum */
 	FLAG_SLOW = 1 << 2,
 	FLAG_RESIGNS = 1 << 3, /* the digest is a struct resignation_note */
+	FLAG_WAITS = 1 << 4,   /* it hears no quorum, but the others' slow disks may explain that */
 	NUMBER_SHIFT = 8,
 	BEATS_PER_TIMEOUT = 4,
 	SILENCE_TIMEOUTS = 2, /* view timeouts after which a replica counts as dead */
@@ -130,6 +131,19 @@ beat_is_current(struct heartbeat *h, const struct message_header *header)
 	return me->now_ns >= h->newest_until_ns[from];
 }
 
+/* A deaf replica cannot learn that the disks which it waits for have recovered. */
+static bool
+sender_is_unable(const struct heartbeat *h, const struct message_header *header)
+{
+	uint32_t fast = 0;
+	for (replica_set left = h->alive & ~replica_bit(header->sender); left != 0;
+	     left &= left - 1)
+		fast +=
+		    h->disk_ns[set_first(left)] <= h->me->config.view_timeout_ns / SILENCE_WRITES;
+	bool deaf = (header->view & FLAG_WAITS) != 0 && fast >= h->me->quorum;
+	return deaf || (header->view & FLAG_UNABLE) != 0;
+}
+
 void
 heartbeat_on_message(
     struct heartbeat *h, const struct message *m, bool recovering, struct outbox *out)
@@ -149,7 +163,7 @@ heartbeat_on_message(
 	h->late &= ~bit;
 	h->heard_ns[header->sender] = h->me->now_ns;
 	h->disk_ns[header->sender] = header->seq;
-	h->alive = (header->view & FLAG_UNABLE) == 0 ? h->alive | bit : h->alive & ~bit;
+	h->alive = sender_is_unable(h, header) ? h->alive & ~bit : h->alive | bit;
 	h->slow = (header->view & FLAG_SLOW) != 0 ? h->slow | bit : h->slow & ~bit;
 	bool asks = h->me->now_ns - h->asked_ns < h->me->config.view_timeout_ns;
 	if ((header->view & FLAG_ASKS) != 0 && !asks)
@@ -257,6 +271,17 @@ sample_is_stale(const struct heartbeat *h, uint32_t backoff)
 	       now_ns - h->sampled_ns >= longest_ns;
 }
 
+static bool
+quorum_is_overdue(const struct heartbeat *h)
+{
+	const struct member *me = h->me;
+	uint64_t limit_ns = silence_explained_ns(h, heartbeat_disk_ns(h));
+	uint32_t timely = 1; /* this replica */
+	for (replica_set left = h->heard; left != 0; left &= left - 1)
+		timely += me->now_ns - h->heard_ns[set_first(left)] < limit_ns;
+	return timely < me->quorum;
+}
+
 void
 heartbeat_tick(struct heartbeat *h, const struct heartbeat_status *status, struct outbox *out)
 {
@@ -273,6 +298,9 @@ heartbeat_tick(struct heartbeat *h, const struct heartbeat_status *status, struc
 	bool unable = status->recovering || quorum_count(heard | h->late) < me->quorum;
 	if (status->backoff > HEARTBEAT_BACKOFF_FREE || (writes && disk_is_doubtful(h))) {
 		h->asked_ns = me->now_ns;
-		beat(h, FLAG_ASKS | (unable ? FLAG_UNABLE : 0), out);
+		beat(h,
+		    FLAG_ASKS | (unable ? FLAG_UNABLE : 0) |
+			(quorum_is_overdue(h) ? FLAG_WAITS : 0),
+		    out);
 	}
 }

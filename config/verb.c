@@ -16,6 +16,7 @@ enum {
 	CHANGES = MEMBER | 1 << VERB_CLIENT | 1 << VERB_KEY | PROTOCOL | 1 << VERB_UPGRADE,
 	GROW = 1 << VERB_GROW,
 	COPIES = 1 << VERB_BACKUP | 1 << VERB_EXPORT, /* they read the replicas' state */
+	REPLAYS = COPIES | 1 << VERB_MIGRATE,
 	MIGRATES = 1 << VERB_IMPORT | 1 << VERB_EXPORT,
 	DUMPS = COPIES | MIGRATES | 1 << VERB_RESTORE,
 	/* Rows are numbered by enum option_id, and then by enum verb_option. */
@@ -74,10 +75,10 @@ static const struct option_row verb_rows[VERB_OPTIONS_COUNT] = {
     [VERB_DATA] = {.name = "data",
 	.argument = "DIR",
 	.brief = "a member's data directory",
-	.help = "where a member keeps its data; backup and export take it once for each stopped "
+	.help = "where a member keeps its data; other commands take it once for each stopped "
 		"member, and read the most advanced",
 	.valid = "a directory; start makes it if its parent exists",
-	.programs = START | COPIES},
+	.programs = START | REPLAYS},
     [VERB_SENTINEL_LISTEN] = {.name = "sentinel-listen",
 	.argument = "ADDR:PORT",
 	.shown = "none",
@@ -190,11 +191,11 @@ static const struct option_row verb_rows[VERB_OPTIONS_COUNT] = {
 	.shown = "the journal's end",
 	.help = "with --data: leave out the operations after this position",
 	.max = INT64_MAX,
-	.programs = COPIES},
+	.programs = REPLAYS},
     [VERB_PARTIAL] = {.name = "partial",
-	.brief = "skip what cannot be imported",
-	.help = "import the rest if something cannot be moved",
-	.programs = 1 << VERB_IMPORT},
+	.brief = "go on even if data may be missing",
+	.help = "go on even if some data cannot be moved, or may be missing",
+	.programs = 1 << VERB_IMPORT | 1 << VERB_MIGRATE},
     [VERB_PASSWORD] = {.name = "password-file",
 	.argument = "FILE",
 	.brief = "the password of SERVER",
@@ -323,6 +324,10 @@ static const struct {
     [VERB_UNLOCK] = {"unlock", "USER [OPTION...]",
 	"give a Redis user all permissions and a new password, and print that",
 	"\nFor an administrator who is locked out. The user is created if there is none.\n"},
+    [VERB_MIGRATE] = {"migrate", "OLD.so NEW.so NEW_DIR --data DIR... [OPTION...]",
+	"carry your own application's state over to its new version",
+	"\nStop all nodes first. Their directories stay as they are.\n"
+	"Exit status of migrate: 0 NEW_DIR is ready; 2 it was not written.\n"},
 };
 
 static const char *const subcommands[VERB_COUNT] = {
@@ -462,8 +467,7 @@ verb_parse(
 			return index;
 		const struct option_word word = {(enum option_id)index, reader.text};
 		/* These verbs read every directory, so none replaces another. */
-		if (index == OPTION_COUNT + VERB_DATA &&
-		    (verb == VERB_BACKUP || verb == VERB_EXPORT))
+		if (index == OPTION_COUNT + VERB_DATA && (REPLAYS >> verb & 1) != 0)
 			repeat_allow(&reader);
 		if (index == HELP_ROW)
 			line->brief = reader.by_letter;

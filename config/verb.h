@@ -24,6 +24,7 @@ enum verb {
 	VERB_EXPORT,
 	VERB_DIFF,
 	VERB_UNLOCK,
+	VERB_MIGRATE,
 	VERB_COUNT
 };
 

@@ -3,7 +3,8 @@
 disk_sources = files('host/disk.c', 'host/disk_files.c', 'host/disk_uring.c',
   '../crypto/process_lock.c')
 disk_deps = [dependency('threads'), dependency('liburing')]
-directory_sources = files('host/data_manifest.c', 'host/data_orphans.c', 'host/data_starts.c', 'host/roster_file.c')
+directory_sources = files('host/data_initial.c', 'host/data_manifest.c', 'host/data_orphans.c',
+  'host/data_starts.c', 'host/roster_file.c')
 # The fields of a result: jansson, but no DPDK.
 fields_sources = files('report/bottleneck.c', 'report/fields.c', 'report/warnings.c')
 lcore_sources = directory_sources + fields_sources + files(

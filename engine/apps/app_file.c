@@ -20,6 +20,7 @@ enum {
 };
 
 static struct oskr_app module;
+static const struct app_initial *initial;
 const struct app_file_watcher *app_file_watcher;
 
 /* What an executor keeps of it: follows from the options, and from what is executed now. */
@@ -27,6 +28,7 @@ struct file {
 	struct state *state;
 	struct oskr_memory memory;
 	struct oskr_operation operation;
+	uint64_t time_us_min;  /* time must not go back across a migration */
 	uint32_t client_slots; /* of each client node */
 };
 
@@ -54,12 +56,30 @@ modify(void *context, const void *at, size_t size)
 	state_modify(file->state, at, size);
 }
 
+uint64_t
+app_file_memory_size(const struct oskr_app *app, uint64_t wanted_size)
+{
+	uint64_t size = wanted_size > app->memory_size ? wanted_size : app->memory_size;
+	return (size + STATE_PAGE_SIZE - 1) & ~(uint64_t)(STATE_PAGE_SIZE - 1);
+}
+
 static uint64_t
 file_region_size(const struct app_options *options)
 {
-	uint64_t size = module.memory_size;
-	size = options->memory_size > size ? options->memory_size : size;
-	return (size + STATE_PAGE_SIZE - 1) & ~(uint64_t)(STATE_PAGE_SIZE - 1);
+	return app_file_memory_size(&module, options->memory_size);
+}
+
+static void
+initial_copy(struct file *file)
+{
+	const struct app_page *pages = app_initial_pages(initial);
+	check(initial->memory_size == file->memory.size);
+	for (uint64_t i = 0; i < initial->pages_count; i++) {
+		uint8_t *at = (uint8_t *)file->memory.data + pages[i].index * STATE_PAGE_SIZE;
+		modify(file, at, STATE_PAGE_SIZE);
+		memcpy(at, pages[i].bytes, STATE_PAGE_SIZE);
+	}
+	file->time_us_min = initial->time_us;
 }
 
 static int
@@ -74,7 +94,9 @@ file_open(void *self, const struct app_options *options, struct state *state)
 	file->memory =
 	    (struct oskr_memory){.data = data, .size = size, .modify = modify, .context = file};
 	file->client_slots = options->client_slots > 0 ? options->client_slots : 1;
-	if (module.start != NULL)
+	if (initial != NULL)
+		initial_copy(file);
+	else if (module.start != NULL)
 		module.start(&file->memory);
 	return 0;
 }
@@ -90,7 +112,8 @@ file_caller_set(void *self, uint16_t slot, bool ordered)
 static void
 file_time_set(void *self, uint64_t time_us)
 {
-	((struct file *)self)->operation.time_us = time_us;
+	struct file *file = self;
+	file->operation.time_us = time_us > file->time_us_min ? time_us : file->time_us_min;
 }
 
 /* An operation that is larger than the file says is answered with nothing. */
@@ -142,6 +165,21 @@ app_file_module(void)
 	return &module;
 }
 
+bool
+app_file_initial_set(const struct app_initial *head, const struct app_options *options)
+{
+	initial = head;
+	return head == NULL || (module.name != NULL && strcmp(head->name, module.name) == 0 &&
+				   head->version == module.version &&
+				   head->memory_size == file_region_size(options));
+}
+
+const struct app_initial *
+app_file_initial(void)
+{
+	return initial;
+}
+
 uint32_t
 app_file_identity(void)
 {
@@ -150,6 +188,8 @@ app_file_identity(void)
 	for (const char *c = module.name; *c != '\0'; c++)
 		hash = (hash ^ (uint8_t)*c) * 16777619u;
 	hash = (hash ^ module.version) * 16777619u;
+	if (initial != NULL)
+		hash = (hash ^ initial->sum) * 16777619u;
 	return hash | 1u << 31;
 }
 
@@ -183,7 +223,7 @@ module_fault(const struct oskr_app *app)
 
 /* Of a handle that stays open for as long as the process lives. */
 static int
-module_take(void *handle, const char *path, char *error)
+module_take(void *handle, const char *path, struct oskr_app *app, char *error)
 {
 	const struct oskr_app *found = dlsym(handle, "oskr_app");
 	if (found == NULL) {
@@ -201,27 +241,36 @@ module_take(void *handle, const char *path, char *error)
 	/* What a later header has added means nothing here; what an earlier one lacks is left out.
 	 */
 	size_t size = found->struct_size;
-	memcpy(&module, found, size < sizeof(module) ? size : sizeof(module));
-	const char *fault = module_fault(&module);
+	struct oskr_app known = {0};
+	memcpy(&known, found, size < sizeof(known) ? size : sizeof(known));
+	const char *fault = module_fault(&known);
 	if (fault == NULL) {
-		app_file.name = module.name;
+		*app = known;
 		return 0;
 	}
 	snprintf(error, APP_FILE_ERROR_SIZE, "--app %.200s: its oskr_app: %s", path, fault);
-	memset(&module, 0, sizeof(module));
 	return -EINVAL;
 }
 
 int
 app_file_load(const char *path, char *error)
 {
-	char here[PATH_SIZE];
 	check(module.execute == NULL);
+	int status = app_file_read(path, &module, error);
+	if (status == 0)
+		app_file.name = module.name;
+	return status;
+}
+
+int
+app_file_read(const char *path, struct oskr_app *app, char *error)
+{
+	char here[PATH_SIZE];
 	/* A name without a slash is a file here, not one of the system's libraries. */
 	snprintf(here, sizeof(here), "%s%s", strchr(path, '/') == NULL ? "./" : "", path);
 	void *handle = dlopen(here, RTLD_NOW | RTLD_LOCAL);
 	if (handle != NULL)
-		return module_take(handle, path, error);
+		return module_take(handle, path, app, error);
 	/* "PATH: what is wrong" */
 	const char *reason = dlerror();
 	size_t size = strlen(here);

@@ -7,6 +7,8 @@
 #ifndef OSKR_ENGINE_APP_FILE_H
 #define OSKR_ENGINE_APP_FILE_H
 
+#include <assert.h>
+
 #include "engine/oskr/app.h"
 #include "engine/state/app.h"
 
@@ -18,10 +20,47 @@ enum { APP_FILE_ERROR_SIZE = 384 };
  */
 int app_file_load(const char *path, char *error);
 
+/* Loads a further file likewise, but no executor runs it. */
+int app_file_read(const char *path, struct oskr_app *app, char *error);
+
+/* Bytes of an application's memory, if --app-memory asks for `wanted_size`. */
+uint64_t app_file_memory_size(const struct oskr_app *app, uint64_t wanted_size);
+
+/* The memory that an application has taken over from another version. Its nonzero pages follow. */
+struct app_initial {
+	uint32_t format;
+	uint32_t sum;
+	char name[24];
+	uint32_t version; /* the one that it is for */
+	uint32_t app_memory_mib;
+	uint64_t memory_size;
+	uint64_t time_us; /* the latest agreed time that earlier versions have seen */
+	uint64_t pages_count;
+};
+static_assert(sizeof(struct app_initial) == 64, "it is stored");
+
+struct app_page {
+	uint64_t index;
+	uint8_t bytes[STATE_PAGE_SIZE];
+};
+
+static inline const struct app_page *
+app_initial_pages(const struct app_initial *head)
+{
+	return (const void *)(head + 1);
+}
+
+/*
+ * Executors that open from now on begin with this memory instead of calling start(), unless it is
+ * NULL. It outlives them. False: it is for another application, version or size.
+ */
+bool app_file_initial_set(const struct app_initial *head, const struct app_options *options);
+const struct app_initial *app_file_initial(void);
+
 /* What the file says; all zero before it is loaded. */
 const struct oskr_app *app_file_module(void);
 
-/* What stands for it among the replicas' settings: of its name and version, never below 2^31. */
+/* A hash of its name, version and initial state for the replicas' settings; never below 2^31. */
 uint32_t app_file_identity(void);
 
 /* The application: for executors, once it is loaded. */

@@ -138,6 +138,17 @@ struct oskr_app {
 
 	/* For oskr-sim: the operation as people read it, as snprintf() writes it. */
 	void (*print)(const void *operation, size_t size, char *text, size_t text_size);
+
+	/* ---- For `oskr migrate`. ---- */
+
+	/*
+	 * Fills `memory`, which is zero, from the memory of another version, in place of start().
+	 * It runs once for the whole cluster. Returns NULL, or why it refuses, as it should for a
+	 * version that it does not know. Left out: the bytes are copied, and further memory stays
+	 * zero.
+	 */
+	const char *(*migrate)(const struct oskr_memory *memory, const void *old, uint64_t old_size,
+	    uint32_t old_version);
 };
 
 #if defined(__GNUC__)

@@ -14,6 +14,7 @@
 
 #include "engine/apps/app_file.h"
 #include "engine/disk/archive_size.h"
+#include "lcore/host/data_initial.h"
 #include "lcore/host/data_interval.h"
 #include "lcore/host/data_orphans.h"
 #include "lcore/host/disk.h"
@@ -65,6 +66,10 @@ data_defaults(struct options *options)
 	options->data_old = m.format == 1;
 	uint64_t memory = manifest_number(&m, "app-memory");
 	uint64_t interval = manifest_number(&m, "checkpoint-interval");
+	const struct app_initial *initial = NULL;
+	if (m.format == 0 && data_initial_read(options->data, &m, &initial, error) &&
+	    initial != NULL)
+		memory = initial->app_memory_mib;
 	growth_take(options, &m, memory);
 	if (memory <= LIMIT_APP_MEMORY_MIB)
 		default_take(options, OPTION_APP_MEMORY, &options->app_memory_mib, memory);
@@ -176,7 +181,7 @@ terms_fill(struct term *terms, const struct data *d, const struct options *optio
 	    options->mode->sequenced ? "--stamp-batch" : "--batch", NULL, p->batch_count_max};
 	enum { COMMON = sizeof(common) / sizeof(common[0]), OWN = sizeof(own) / sizeof(own[0]) };
 	static_assert(
-	    COMMON + OWN + 4 + PROTOCOL_SETTINGS_MAX <= MANIFEST_TERMS_MAX, "all of them");
+	    COMMON + OWN + 5 + PROTOCOL_SETTINGS_MAX <= MANIFEST_TERMS_MAX, "all of them");
 	memcpy(terms, common, sizeof(common));
 	memcpy(terms + COMMON, own, sizeof(own));
 	uint32_t count = apart ? COMMON + OWN : COMMON;
@@ -189,6 +194,8 @@ terms_fill(struct term *terms, const struct data *d, const struct options *optio
 		    (struct term){"grown-memory", "--app-memory", NULL, options->grown_memory_mib};
 	if (p->lanes)
 		terms[count++] = (struct term){"lanes", "--lanes", NULL, 1};
+	if (app_file_initial() != NULL)
+		terms[count++] = (struct term){DATA_INITIAL, "file", NULL, app_file_initial()->sum};
 	/* Replay under other settings could decide another order. */
 	for (uint32_t i = 0; options->mode->protocol != NULL && i < PROTOCOL_SETTINGS_MAX; i++) {
 		const char *name = options->mode->protocol->settings[i].name;
@@ -196,6 +203,36 @@ terms_fill(struct term *terms, const struct data *d, const struct options *optio
 			terms[count++] = (struct term){name, "--set", NULL, p->settings[i]};
 	}
 	return count;
+}
+
+/* Before the other terms, since a new version may change the sizes too. */
+static bool
+version_fits(const struct data *d, char *error)
+{
+	const struct oskr_app *app = app_file_module();
+	const char *name = manifest_text(&d->manifest, "app");
+	const char *was = manifest_text(&d->manifest, "app-version");
+	if (app->name == NULL || name == NULL || was == NULL || strcmp(name, app->name) != 0 ||
+	    manifest_number(&d->manifest, "app-version") == app->version)
+		return true;
+	return data_fail(error,
+	    "--data %.80s: it was written with \"app-version %.24s\", not \"app-version %u\": "
+	    "give the same version of --app, or run oskr migrate",
+	    d->folder, was, app->version);
+}
+
+bool
+data_app_fits(const struct data *d, const struct plan *plan, char *error)
+{
+	const struct app_initial *initial;
+	if (!data_initial_read(d->folder, &d->manifest, &initial, error))
+		return false;
+	return app_file_initial_set(initial, &plan->executor.app_options) ||
+	       data_fail(error,
+		   "--data %.80s: its state is for version %u of %s, with %lu bytes of memory: "
+		   "give "
+		   "that --app, and leave out --app-memory",
+		   d->folder, initial->version, initial->name, initial->memory_size);
 }
 
 /* A term that the manifest lacks is taken from this start. */
@@ -347,7 +384,8 @@ data_fits(struct data *d, const struct options *options, const struct plan *plan
 	if (is_same_folder(d, options->serve))
 		return data_fail(error,
 		    "--serve and --data both name %.160s: give each its own folder", d->folder);
-	if (manifest_read(m, d->folder, error) != MANIFEST_READ)
+	if (manifest_read(m, d->folder, error) != MANIFEST_READ || !version_fits(d, error) ||
+	    !data_app_fits(d, plan, error))
 		return false;
 	d->made = m->format == 0;
 	if (!d->made)

@@ -54,6 +54,9 @@ void data_close(struct data *d);
 /* Can a new folder be made for this plan? data_fits() asks this too. */
 bool data_journal_suffices(const struct plan *plan, char *error);
 
+/* Gives the application the folder's initial state, if it has one. data_fits() does this too. */
+bool data_app_fits(const struct data *d, const struct plan *plan, char *error);
+
 /* Were the data written with what this run is planned with? */
 bool data_fits(struct data *d, const struct options *options, const struct plan *plan, char *error);
 

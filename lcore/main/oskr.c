@@ -24,7 +24,8 @@ main(int argc, char **argv)
 	    [VERB_IMPORT] = command_import,
 	    [VERB_EXPORT] = command_export,
 	    [VERB_DIFF] = command_diff,
-	    [VERB_UNLOCK] = command_unlock};
+	    [VERB_UNLOCK] = command_unlock,
+	    [VERB_MIGRATE] = command_migrate};
 	static struct program_state program;
 	static struct verb_line line;
 	struct config_error error;

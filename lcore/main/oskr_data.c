@@ -12,6 +12,7 @@
 
 #include "config/limits.h"
 #include "crypto/keys.h"
+#include "lcore/host/data_initial.h"
 #include "lcore/host/data_look.h"
 #include "lcore/host/data_orphans.h"
 #include "lcore/host/data_starts.h"
@@ -164,9 +165,20 @@ all_look(const char *folder, enum data_act act)
 		fprintf(stderr, "oskr-data: %s\n", error);
 		return DATA_UNREADABLE;
 	}
+	const struct app_initial *initial = NULL;
+	if (act != DATA_LIST && result == MANIFEST_READ &&
+	    !data_initial_read(folder, &m, &initial, error)) {
+		printf("%s: DAMAGED: %s\n", folder, error);
+		return DATA_REFUSED;
+	}
+	if (initial != NULL)
+		printf("%s/" DATA_INITIAL ": whole: for version %u of %s\n", folder,
+		    initial->version, initial->name);
 	if (m.format == 0 && replicas_present(folder) == 0)
-		return folder_look(
-		    (struct data_subject){.name = folder, .manifest = &unknown}, act);
+		return initial != NULL
+			   ? DATA_WHOLE
+			   : folder_look(
+				 (struct data_subject){.name = folder, .manifest = &unknown}, act);
 	if (act == DATA_LIST)
 		return replicas_look(folder, &unknown, act);
 	if (result == MANIFEST_DAMAGED || !manifest_keys_exist(&m, folder, error) ||

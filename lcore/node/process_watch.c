@@ -49,6 +49,8 @@ app_text(uint32_t value, char text[VALUE_SIZE])
 		snprintf(text, VALUE_SIZE, "--app %s", options_app_name((enum app_kind)value));
 	else if (own->name != NULL && value == app_file_identity())
 		snprintf(text, VALUE_SIZE, "--app %s, version %u", own->name, own->version);
+	else if (app_file_initial() != NULL)
+		snprintf(text, VALUE_SIZE, "another --app, version or initial-state");
 	else
 		snprintf(text, VALUE_SIZE, "--app FILE.so of another name or version");
 }

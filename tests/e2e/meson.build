@@ -183,6 +183,8 @@ test('e2e_application', python, suite: ['e2e', 'benchmark', 'long'], timeout: 90
 long_test = {'suite': ['e2e', 'long'], 'timeout': 1800, 'env': untouched}
 test('e2e_backup_all_modes', python, kwargs: long_test,
   args: ['-B', files('e2e_backup.py'), build_root, 'all-modes'])
+test('e2e_migration', python, kwargs: long_test,
+  args: ['-B', files('e2e_migration.py'), build_root])
 foreach mode : ['vr', 'raft', 'pbft']
   test('e2e_subnets_' + mode, python, kwargs: long_test, is_parallel: false,
     args: ['-B', files('e2e_subnets.py'), build_root, mode])

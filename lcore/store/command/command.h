@@ -15,6 +15,7 @@ int command_backup(const struct verb_line *line);
 int command_restore(const struct verb_line *line);
 int command_import(const struct verb_line *line);
 int command_export(const struct verb_line *line);
+int command_migrate(const struct verb_line *line);
 int command_unlock(const struct verb_line *line);
 int command_diff(const struct verb_line *line);
 int command_init(const struct verb_line *line);

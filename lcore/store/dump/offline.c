@@ -12,6 +12,7 @@
 #include "engine/disk/journal_scan.h"
 #include "engine/disk/snapshot_read.h"
 #include "lcore/host/data_epoch.h"
+#include "lcore/host/data_initial.h"
 #include "lcore/host/disk.h"
 #include "lcore/store/dump/offline_plan.h"
 #include "lcore/store/dump/private.h"
@@ -430,6 +431,8 @@ static struct {
 	uint64_t tier; /* the epoch, with the top bit set unless the replica has diverged */
 	bool rotates;  /* this and the next: of that epoch's protocol */
 	bool speculative;
+	bool in_doubt;	     /* a log that was not taken may have further acknowledged writes */
+	replica_set intact;  /* the replicas that are neither damaged nor outdated */
 	uint32_t read_count; /* of any tier */
 	uint32_t count;
 	const char *paths[LIMIT_REPLICAS];
@@ -443,9 +446,12 @@ is_speculative(const struct protocol *protocol)
 	return protocol->sequencer != NULL || (protocol->flags & PROTOCOL_SPECULATIVE) != 0;
 }
 
-/* Warns if the replica disagrees with its peers. True: it is known to have diverged. */
+/*
+ * Warns if the replica disagrees with its peers. True: it is known to have diverged. Sets
+ * `outdated` if it began with an empty or old directory, and has not rejoined since.
+ */
 static bool
-divergence_tell(void)
+divergence_tell(bool *outdated)
 {
 	struct roster_file runs = {0};
 	(void)snprintf(runs.folder, sizeof(runs.folder), "%.4000s",
@@ -453,12 +459,16 @@ divergence_tell(void)
 	bool recorded = roster_file_read(&runs) == 0;
 	bool diverged = data_file_read(o.root, MEMBER_CONFLICT, &(uint8_t){0}, 1) >= 0 ||
 			(recorded && (runs.record.flags & ROSTER_DIVERGED) != 0);
+	bool disputed = recorded && runs.record.audit.disputed != 0;
+	*outdated =
+	    recorded && (runs.record.flags & (ROSTER_EMPTY | ROSTER_FORGETS | ROSTER_REFUTED)) != 0;
+	ranked.in_doubt |= diverged || disputed;
 	if (diverged)
 		dump_note(
 		    "WARNING: %s differs from the cluster's history, and ranks last. Keep "
 		    "it: it may hold the only copy of acknowledged writes (`oskr diff --help`)",
 		    o.folder);
-	else if (recorded && runs.record.audit.disputed != 0)
+	else if (disputed)
 		dump_note("WARNING: a peer has disputed the state of %s at position %lu, and "
 			  "either may be wrong: compare them (`oskr diff --help`)",
 		    o.folder, runs.record.audit.disputed);
@@ -485,8 +495,10 @@ static void
 doubts_tell(uint32_t best)
 {
 	for (uint32_t i = 0; i < ranked.count; i++) {
-		if (i != best &&
-		    rank_is_in_doubt(&ranked.logs[best], &ranked.logs[i], ranked.speculative))
+		bool doubt = i != best && rank_is_in_doubt(&ranked.logs[best], &ranked.logs[i],
+					      ranked.speculative);
+		ranked.in_doubt |= doubt;
+		if (doubt)
 			dump_note("WARNING: replica-%u of %s may hold acknowledged writes that the "
 				  "backup lacks: the logs differ or cannot be compared. Keep it "
 				  "(`oskr diff --help`)",
@@ -504,11 +516,14 @@ ranked_add(const char *path, const struct finding *f)
 		dump_note("rank: epoch %lu, view %lu, position %lu (executed to %lu); %s",
 		    o.plan.opening.epoch, f->view, f->accepted, f->replayed, o.folder);
 	damage_tell(f);
-	uint64_t tier = (uint64_t)!divergence_tell() << 63 | o.plan.opening.epoch;
+	bool outdated;
+	uint64_t tier = (uint64_t)!divergence_tell(&outdated) << 63 | o.plan.opening.epoch;
 	if (tier < ranked.tier)
 		return true;
 	if (tier > ranked.tier)
-		ranked.count = 0;
+		ranked.intact = ranked.count = 0;
+	if (f->damage[0] == '\0' && !f->tail_damaged && !outdated)
+		ranked.intact |= replica_bit(f->replica);
 	ranked.tier = tier;
 	ranked.rotates = o.plan.program.protocol->traits.rotates;
 	ranked.speculative = is_speculative(o.plan.program.protocol);
@@ -537,11 +552,14 @@ finding_tell(const struct finding *f)
 		dump_note("--until leaves nothing out: the journal ends by then");
 	if (o.plan.plan.protocol.replicas_count == 1)
 		return;
-	dump_note("may be missing: acknowledged writes that reached only other replicas' disks; "
-		  "give --data for each surviving directory");
+	/* Members may have entered an epoch that none of these directories knows. */
+	if (set_count(ranked.intact) < o.plan.plan.protocol.replicas_count || o.plan.agent != NULL)
+		dump_note(
+		    "may be missing: acknowledged writes that reached only other replicas' disks; "
+		    "give --data for each surviving directory");
 	uint32_t needed = o.plan.plan.protocol.replicas_count - o.plan.plan.protocol.faults;
 	if ((o.plan.plan.protocol.lanes || (protocol->flags & PROTOCOL_DAG) != 0) &&
-	    rank_replicas(ranked.logs, ranked.count) < needed)
+	    set_count(ranked.intact) < needed)
 		dump_note(
 		    "WARNING: where all replicas propose, one may lack the batches or the order "
 		    "of the last acknowledged writes; only the directories of %u replicas "
@@ -606,7 +624,8 @@ cluster_identity(void)
 	const struct manifest *m = &o.plan.data.manifest;
 	if (manifest_text(m, "life") == NULL)
 		return m->id;
-	return manifest_number(m, "life") << 32 ^ manifest_number(m, "keys");
+	return manifest_number(m, "life") << 32 ^ manifest_number(m, "keys") ^
+	       manifest_number(m, DATA_INITIAL);
 }
 
 /* Leaves its last folder open, with `last` as the finding. */
@@ -647,6 +666,8 @@ offline_open(const char *const *paths, uint32_t count)
 	check(count > 0);
 	crashes_catch();
 	ranked.tier = ranked.count = ranked.read_count = 0;
+	ranked.intact = 0;
+	ranked.in_doubt = false;
 	ranked.first = NULL;
 	/* One that cannot be read may be the best, so only the operator may leave it out. */
 	for (uint32_t i = 0; i < count; i++) {
@@ -676,6 +697,21 @@ offline_open(const char *const *paths, uint32_t count)
 	doubts_tell(best);
 	finding_tell(&f);
 	return &o.replica.executor;
+}
+
+bool
+offline_is_complete(void)
+{
+	const struct protocol_config *p = &o.plan.plan.protocol;
+	/* Each instance may have had another quorum, so that only one replica has all batches. */
+	uint32_t spare = p->instances_count == 1 ? p->faults : 0;
+	return !ranked.in_doubt && set_count(ranked.intact) + spare >= p->replicas_count;
+}
+
+const struct manifest *
+offline_manifest(void)
+{
+	return &o.plan.data.manifest;
 }
 
 void

@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "engine/apps/app_file.h"
 #include "lcore/host/data_epoch.h"
 #include "lcore/host/data_interval.h"
 #include "lcore/store/dump/dump.h"
@@ -14,6 +15,30 @@ static uint32_t
 term(const struct offline_plan *p, const char *name)
 {
 	return (uint32_t)manifest_number(&p->data.manifest, name);
+}
+
+static bool
+app_is_own(void)
+{
+	return app_file_module()->name != NULL;
+}
+
+/* Only the version that wrote a journal may replay it. Format 1 does not record the version. */
+static bool
+app_fits(const struct offline_plan *p, const char *app)
+{
+	const struct oskr_app *own = app_file_module();
+	if (!app_is_own())
+		return strcmp(app, "kv") == 0 ||
+		       dump_fail(
+			   "%.200s has the application '%s', and only the store has a logical "
+			   "backup: copy the directory instead",
+			   p->data.folder, app);
+	bool same = p->data.manifest.format == 1 || term(p, "app-version") == own->version;
+	return (same && strcmp(app, own->name) == 0) ||
+	       dump_fail(
+		   "%.200s was written by version %u of %s, not %u of %s: name that file first",
+		   p->data.folder, term(p, "app-version"), app, own->version, own->name);
 }
 
 static bool
@@ -31,11 +56,8 @@ options_resolve_recorded(struct offline_plan *p)
 		return dump_fail("%.200s/cluster does not record the options: copy that file from "
 				 "another member's data, or start the replica once",
 		    p->data.folder);
-	if (strcmp(app, "kv") != 0)
-		return dump_fail(
-		    "%.200s has the application '%s', and only the store has a logical "
-		    "backup: copy the directory instead",
-		    p->data.folder, app);
+	if (!app_fits(p, app))
+		return false;
 	file = (struct cluster_file){.f = term(p, "faults"),
 	    .replicas_count = term(p, "replicas"),
 	    .instances = term(p, "instances")};
@@ -48,7 +70,10 @@ options_resolve_recorded(struct offline_plan *p)
 	option_list_set(&words, OPTION_MODE, mode);
 	if (manifest_text(m, "lanes") != NULL)
 		option_list_set(&words, OPTION_LANES, NULL);
-	option_list_set(&words, OPTION_APP_MEMORY, manifest_text(m, "app-memory"));
+	if (app_is_own())
+		option_list_set(&words, OPTION_APP, "loaded.so");
+	if (term(p, "app-memory") != 0)
+		option_list_set(&words, OPTION_APP_MEMORY, manifest_text(m, "app-memory"));
 	const struct program_node node = {
 	    .words = &words, .file = &file, .file_name = p->data.folder, .data = p->data.folder};
 	if (program_resolve(&p->program, &node, &error) != 0)
@@ -78,7 +103,7 @@ plan_fill(struct offline_plan *p, uint32_t interval)
 	o->window = RTE_MIN(o->window, interval);
 	o->batch = RTE_MAX(o->batch, term(p, "batch-count"));
 	o->stamp_batch = RTE_MAX(o->stamp_batch, term(p, "batch-count"));
-	if (input.result_size_max < LIMIT_VALUE_SIZE)
+	if (input.result_size_max < LIMIT_VALUE_SIZE && !app_is_own())
 		o->workload = WORKLOAD_YCSB_A;
 	plan_make(&p->plan, &input);
 	for (uint32_t i = 0; i < PROTOCOL_SETTINGS_MAX; i++) {
@@ -128,6 +153,20 @@ plan_of_manifest(struct offline_plan *p)
 	    p->data.folder);
 }
 
+/* With another size of memory, the same journal could replay to different data. */
+static bool
+own_app_prepare(const struct offline_plan *p)
+{
+	char error[DATA_ERROR_SIZE];
+	uint64_t size = manifest_number(&p->data.manifest, "state-size");
+	if (size != 0 && size != executor_region_size(&p->plan.executor))
+		return dump_fail(
+		    "%.200s was written with another memory_size: name the file that the "
+		    "replicas ran first",
+		    p->data.folder);
+	return data_app_fits(&p->data, &p->plan, error) || dump_fail("%s", error);
+}
+
 bool
 offline_plan_epoch(struct offline_plan *p, uint64_t epoch, const char *replica)
 {
@@ -173,7 +212,9 @@ offline_plan_make(struct offline_plan *p)
 	ssize_t size = data_chain_read(p->data.folder, bytes, AGENT_FILE_SIZE_MAX);
 	bool made = false;
 	if (size == -ENOENT)
-		made = plan_of_manifest(p);
+		made = plan_of_manifest(p) && (!app_is_own() || own_app_prepare(p));
+	else if (size >= 0 && app_is_own())
+		dump_fail("%.200s holds the store: use oskr upgrade", p->data.folder);
 	else if (size >= 0)
 		made = plan_of_chain(p, bytes, (size_t)size);
 	else

@@ -73,15 +73,6 @@ rank_is_eligible(const struct rank_log *logs, uint32_t count, const struct rank_
 }
 
 static inline uint32_t
-rank_replicas(const struct rank_log *logs, uint32_t count)
-{
-	replica_set replicas = 0;
-	for (uint32_t i = 0; i < count; i++)
-		replicas |= replica_bit(logs[i].replica);
-	return set_count(replicas);
-}
-
-static inline uint32_t
 rank_holders(const struct rank_log *logs, uint32_t count, const struct rank_log *log)
 {
 	replica_set holders = 0;

@@ -148,7 +148,6 @@ copies_vote_once(void)
 	for (uint32_t i = 0; i < LARGER; i++)
 		logs[i] = (struct rank_log){
 		    .accepted = 1, .replica = i < 2 ? i : 2, .sums = {0, i < 2 ? 'a' : 'x'}};
-	CU_ASSERT_EQUAL(rank_replicas(logs, LARGER), 3);
 	CU_ASSERT(rank_choose(logs, LARGER) < 2);
 	CU_ASSERT(rank_choose_stable(logs, LARGER, false) < 2);
 	CU_ASSERT(rank_choose_stable(logs, LARGER, true) < 2);

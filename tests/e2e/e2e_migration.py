@@ -1,0 +1,186 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""oskr migrate: new versions of app_versions.c take over after kill -9 under load.
+
+Usage: e2e_migration.py BUILD [STORY...]
+"""
+import re
+import resource
+import shutil
+import signal
+import subprocess
+import sys
+from collections.abc import Iterable
+from pathlib import Path
+
+from backup_rig import Servers, oskr
+from clusters import ROOT, stories
+from clusters.checks import PATIENCE_S
+import free_ports
+import modes
+
+REFUSED = 2
+CLIENTS = 8
+
+
+def version(number: int, *defines: str) -> str:
+    name = f"v{number}{''.join(defines)}.so"
+    subprocess.run(["cc", "-shared", "-fPIC", "-I", ROOT / "engine", f"-DVERSION={number}",
+                    *(f"-D{word}" for word in defines), "-o", name,
+                    ROOT / "tests/e2e/app_versions.c"], check=True)
+    return name
+
+
+def data(folders: Iterable[object]) -> list[object]:
+    return [word for folder in folders for word in ("--data", folder)]
+
+
+def carried(*words: object) -> int:
+    return int(re.findall(r"carried (\d+)", oskr("migrate", *words))[0])
+
+
+def crash_after(s: Servers, count: int) -> list[tuple[int, int]]:
+    """Kills all processes after so many replies. Returns each reply's count and sum, in order."""
+    s.until(f"{count} replies", lambda: s.log("load").count("reply ") >= count)
+    s.close()
+    replies = re.findall(r"reply (\d+) (\d+) (\d+)\n", s.log("load"))
+    assert {faults for _, _, faults in replies} == {"0"}
+    return sorted((int(number), int(total)) for number, total, _ in replies)
+
+
+def continues(replies: list[tuple[int, int]], acknowledged: int, by_first: int) -> int:
+    """Version 2 has lost nothing, and has executed all operations but the first `by_first`."""
+    assert replies[0][0] > acknowledged, (replies[0], acknowledged)
+    assert {2 * number - total for number, total in replies} == {by_first}, (replies[0], by_first)
+    return replies[-1][0]
+
+
+def cluster(s: Servers, app: str, folder: str, *options: object) -> None:
+    s.launch("load", "oskr-cluster", "--app", app, "--data", folder, "-t", CLIENTS, "-d", 1000,
+             "--cores", "one", *options)
+
+
+def embedded(s: Servers, mode: str, *more: str) -> None:
+    """Any n - f directories have every acknowledged operation."""
+    old, new = version(1), version(2, "MIB=2", "CONVERTS")
+    cluster(s, old, "old", "-m", mode, *more)
+    acknowledged = crash_after(s, 500)[-1][0]
+    folders = set(Path("old").glob("replica-*"))
+    for absent in folders if len(folders) > 1 else []:
+        kept = carried(old, new, absent.name, *data(folders - {absent}), "--partial")
+        assert kept >= acknowledged, (absent, kept, acknowledged)
+    kept = carried(old, new, "new", "--data", "old")
+    assert acknowledged <= kept <= acknowledged + CLIENTS, (kept, acknowledged)
+    cluster(s, new, "new", "-m", mode, *more)
+    continues(crash_after(s, 50), kept, kept)
+
+
+def separate(s: Servers, mode: str, size: str) -> None:
+    """Three versions in oskr-replica, with restarts and a lost disk."""
+    everyone = range(int(size))
+    apps = {1: version(1), 2: version(2, "MIB=16", "CONVERTS"), 3: version(3, "MIB=16")}
+    Path("c").write_text(
+        "f 1\n" + "".join(f"replica 127.0.0.1:{free_ports.take()}\n" for _ in everyone), "utf-8")
+    subprocess.run([ROOT / "deploy/keygen.sh", "c", size, "1"], check=True, capture_output=True)
+
+    def start(life: int, indexes: Iterable[int]) -> None:
+        common = ["-m", mode, "-c", "c", "--slots", 16, "--app", apps[life], "--life", life]
+        for i in indexes:
+            s.launch(f"r{i}", "oskr-replica", *common, "-i", i, "--data", f"{life}-{i}",
+                     "--checkpoint-interval", 32)
+        if "load" not in s.processes:
+            s.launch("load", "oskr-client", *common, "-t", CLIENTS, "-d", 1000)
+
+    start(1, everyone)
+    acknowledged = crash_after(s, 2000)[-1][0]
+    oskr("migrate", apps[1], apps[2], "2", "--data", "1-0", status=REFUSED, says="--partial")
+    kept = carried(apps[1], apps[2], "2", *data(f"1-{i}" for i in everyone))
+    for i in everyone:
+        shutil.copytree("2", f"2-{i}")
+    for count in 10, 2000:
+        start(2, everyone)
+        acknowledged = continues(crash_after(s, count), acknowledged, kept)
+
+    # A replacement takes part only with the initial state. Then it stands in for another replica.
+    shutil.rmtree("2-1")
+    start(2, everyone)
+    s.says("r0", "replica 1 has another --app, version or initial-state")
+    s.kill("r1")
+    shutil.rmtree("2-1")
+    shutil.copytree("2", "2-1")
+    start(2, [1])
+    s.says("r1", "has recovered")
+    s.kill("r0")
+    acknowledged = continues(crash_after(s, s.log("load").count("reply ") + 200), acknowledged, kept)
+
+    oskr("migrate", apps[2], apps[3], "3", *data(f"2-{i}" for i in everyone[1:]))
+    for i in everyone:
+        shutil.copytree("3", f"3-{i}")
+    start(3, everyone)
+    number, total = crash_after(s, 50)[0]
+    assert acknowledged <= 3 * number - total - kept <= acknowledged + CLIENTS
+
+
+def refusals(s: Servers) -> None:
+    """No refusal or interruption changes the old directory, or leaves a new one that serves."""
+    old, new = version(1), version(2, "MIB=4", "CONVERTS")
+
+    def start_refused(app: str, folder: str, text: str, *more: object) -> None:
+        cluster(s, app, folder, "-m", "unreplicated", *more)
+        assert s.processes.pop("load").wait(PATIENCE_S) == REFUSED and text in s.log("load")
+
+    def refused(first: str, second: str, folder: str, text: str) -> None:
+        oskr("migrate", first, second, "none", "--data", folder, status=REFUSED, says=text)
+        assert not Path("none").exists()
+
+    def stamps() -> dict[Path, int]:
+        return {path: path.stat().st_mtime_ns for path in Path("old").rglob("*")}
+
+    def limit() -> None:
+        resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
+        resource.setrlimit(resource.RLIMIT_FSIZE, (1 << 20, 1 << 20))
+
+    cluster(s, old, "old", "-m", "unreplicated", "--app-memory", 2)
+    s.says("load", "reply ")
+    refused(old, new, "old", "another process")
+    acknowledged = crash_after(s, 50)[-1][0]
+    before = stamps()
+    start_refused(new, "old", "oskr migrate")
+    refused(new, new, "old", "written by version 1")
+    refused(new, old, "old", "is older")
+    refused(version(1, "MIB=3"), new, "old", "another memory_size")
+    oskr("migrate", old, new, "old", "--data", "old", status=REFUSED, says="not empty")
+    cut = subprocess.run(["oskr", "migrate", old, new, "new", "--data", "old"], preexec_fn=limit,
+                         capture_output=True, check=False)
+    assert cut.returncode == -signal.SIGXFSZ, cut
+    start_refused(new, "new", "was interrupted")
+    kept = carried(old, new, "new", "--data", "old")
+    assert stamps() == before
+
+    start_refused(old, "new", "is for version 2")
+    start_refused(new, "new", "leave out --app-memory", "--app-memory", 8)
+    cluster(s, new, "new", "-m", "unreplicated")
+    continues(crash_after(s, 50), acknowledged, kept)
+    assert "app-memory 2\n" in Path("new/cluster").read_text("utf-8")
+    refused(new, version(3, "CONVERTS"), "new", "it knows only version 1")
+    refused(new, version(3), "new", "less memory")
+
+    file = Path("new/initial-state")
+    whole = file.read_bytes()
+    oskr("migrate", new, new, "same", "--data", "new")
+    for wrong in b"", whole[:-1], whole[:-1] + b"x", Path("same", file.name).read_bytes():
+        file.write_bytes(wrong)
+        start_refused(new, "new", "damaged")
+    file.rename("old/initial-state")
+    start_refused(new, "new", "copy it from a peer")
+    start_refused(old, "old", "began without")
+    verify = ["oskr-data", "verify", "new"]
+    assert subprocess.run(verify, capture_output=True, check=False).returncode == 1
+    file.write_bytes(whole)
+    subprocess.run(verify, capture_output=True, check=True)
+
+
+if __name__ == "__main__":
+    cases = ["refusals", "separate,raft,3", "separate,pbft,4", "embedded,hotstuff2,--lanes"]
+    cases += [f"embedded,{name}" for build in sys.argv[1:2] for name in modes.read(build)]
+    stories.main([refusals, separate, embedded], cases=cases, setting=Servers)

@@ -13,6 +13,9 @@
 #ifndef VERSION
 #define VERSION 1
 #endif
+#ifndef OPERATION_SIZE
+#define OPERATION_SIZE 8
+#endif
 #ifndef MIB
 #define MIB 1
 #endif
@@ -52,8 +55,8 @@ execute(const struct oskr_memory *memory, const struct oskr_operation *operation
 static size_t
 generate(uint64_t seed, void *operation)
 {
-	memcpy(operation, &seed, sizeof(seed));
-	return sizeof(seed);
+	memset(operation, (uint8_t)seed, OPERATION_SIZE);
+	return OPERATION_SIZE;
 }
 
 /* Logs each acknowledged reply, unbuffered. */
@@ -92,7 +95,7 @@ const struct oskr_app oskr_app = {
     OSKR_APP_HEAD,
     .name = "counter",
     .version = VERSION,
-    .operation_size_max = 8 * VERSION,
+    .operation_size_max = OPERATION_SIZE * VERSION,
     .reply_size_max = sizeof(struct counter) * VERSION * VERSION,
     .memory_size = TABLE_SIZE + sizeof(struct counter),
     .execute = execute,

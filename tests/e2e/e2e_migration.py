@@ -75,6 +75,24 @@ def embedded(s: Servers, mode: str, *more: str) -> None:
     continues(crash_after(s, 50), kept, kept)
 
 
+def snapshots(s: Servers, mode: str) -> None:
+    """Large operations make both versions write snapshots, which replace the initial state."""
+    large = "OPERATION_SIZE=32768"
+    old, new = version(1, large), version(2, large, "MIB=8", "CONVERTS")
+    options = ["-m", mode, "-b", 4, "--checkpoint-interval", 16]
+    cluster(s, old, "old", *options)
+    acknowledged = crash_after(s, 2000)[-1][0]
+    kept = carried(old, new, "new", "--data", "old")
+    for count in 2000, 50:
+        cluster(s, new, "new", *options)
+        acknowledged = continues(crash_after(s, count), acknowledged, kept)
+    for app, folder in (old, "old"), (new, "new"):
+        said = oskr("migrate", app, app, f"{folder}-again", "--data", folder)
+        assert re.search("snapshot at position [1-9]", said), said
+    cluster(s, new, "new-again", *options)
+    continues(crash_after(s, 50), acknowledged, kept)
+
+
 def separate(s: Servers, mode: str, size: str) -> None:
     """Three versions in oskr-replica, with restarts and a lost disk."""
     everyone = range(int(size))
@@ -111,7 +129,8 @@ def separate(s: Servers, mode: str, size: str) -> None:
     start(2, [1])
     s.says("r1", "has recovered")
     s.kill("r0")
-    acknowledged = continues(crash_after(s, s.log("load").count("reply ") + 200), acknowledged, kept)
+    replies = crash_after(s, s.log("load").count("reply ") + 200)
+    acknowledged = continues(replies, acknowledged, kept)
 
     oskr("migrate", apps[2], apps[3], "3", *data(f"2-{i}" for i in everyone[1:]))
     for i in everyone:
@@ -181,6 +200,7 @@ def refusals(s: Servers) -> None:
 
 
 if __name__ == "__main__":
-    cases = ["refusals", "separate,raft,3", "separate,pbft,4", "embedded,hotstuff2,--lanes"]
+    cases = ["refusals", "separate,raft,3", "separate,pbft,4", "snapshots,vr",
+             "snapshots,mysticeti", "embedded,hotstuff2,--lanes"]
     cases += [f"embedded,{name}" for build in sys.argv[1:2] for name in modes.read(build)]
-    stories.main([refusals, separate, embedded], cases=cases, setting=Servers)
+    stories.main([refusals, separate, embedded, snapshots], cases=cases, setting=Servers)

@@ -358,6 +358,8 @@ endif
 app_inc = include_directories('../../engine')
 bank = shared_module('bank', '../../docs/examples/bank.c', include_directories: app_inc,
   name_prefix: '', override_options: suite_options)
+shared_module('versions', '../e2e/app_versions.c', include_directories: app_inc, name_prefix: '',
+  c_args: '-DCONVERTS', build_by_default: false)
 shared_module('faulty', '../e2e/app_faults.c', include_directories: app_inc, name_prefix: '',
   build_by_default: false)
 

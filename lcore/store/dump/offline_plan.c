@@ -112,6 +112,8 @@ plan_fill(struct offline_plan *p, uint32_t interval)
 			p->plan.protocol.settings[i] = term(p, name);
 	}
 	p->plan.protocol.batch_size_max = term(p, "batch-size");
+	/* The recorded size includes header and proof, and a batch may have room for no more. */
+	p->plan.protocol.request_size_max = RTE_MIN(p->plan.protocol.request_size_max, op_size);
 }
 
 static bool

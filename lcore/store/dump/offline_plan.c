@@ -83,6 +83,27 @@ options_resolve_recorded(struct offline_plan *p)
 	return true;
 }
 
+/*
+ * Plans again with as many requests per batch as the recorded sizes imply. With larger batches than
+ * the replica's, its journal files would be taken for truncated.
+ */
+static void
+batches_resize(struct offline_plan *p, struct plan_input input)
+{
+	struct protocol_config *c = &p->plan.protocol;
+	struct options o = *input.options;
+	uint32_t count_max = c->batch_count_max;
+	uint32_t size = batch_padded(term(p, "operation-size"));
+	if (size == 0 || size >= LIMIT_OPERATION_SIZE || term(p, "batch-size") <= BATCH_TIME_SIZE)
+		return;
+	o.batch = (term(p, "batch-size") - BATCH_TIME_SIZE + size - 1) / size;
+	o.stamp_batch = o.mode->sequenced ? o.batch : o.stamp_batch;
+	input.options = &o;
+	input.op_size_max = size - RTE_MIN(size, c->request_size_max - input.op_size_max);
+	plan_make(&p->plan, &input);
+	c->batch_count_max = RTE_MAX(c->batch_count_max, count_max);
+}
+
 /* The options that are not recorded, such as proofs, change only sizes, and those are. */
 static void
 plan_fill(struct offline_plan *p, uint32_t interval)
@@ -106,6 +127,7 @@ plan_fill(struct offline_plan *p, uint32_t interval)
 	if (input.result_size_max < LIMIT_VALUE_SIZE && !app_is_own())
 		o->workload = WORKLOAD_YCSB_A;
 	plan_make(&p->plan, &input);
+	batches_resize(p, input);
 	for (uint32_t i = 0; i < PROTOCOL_SETTINGS_MAX; i++) {
 		const char *name = p->program.protocol->settings[i].name;
 		if (name != NULL && manifest_text(&p->data.manifest, name) != NULL)

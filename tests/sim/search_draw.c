@@ -653,6 +653,11 @@ background_draw(struct drawer *d)
 		type_loss_draw(d);
 	if (d->liars != 0 && !adversary.has_puppets && chance(d, 50))
 		search_lie_draw(d);
+	if (d->clients_lie && chance(d, 60))
+		add(d, (struct fault){.kind = FAULT_PARTIAL_VECTOR,
+			   .from = replica_bit(set_last(d->clients)),
+			   .to = some_of(d, d->replicas),
+			   .amount = FAULT_VECTORS_ONLY});
 	if (d->model->durable && chance(d, 40))
 		add(d,
 		    (struct fault){

@@ -38,6 +38,9 @@ struct crypto_backend {
 	void (*sign)(void *context, const struct sign_job *jobs, uint32_t count);
 	void (*verify)(void *context, struct verify_job *jobs, uint32_t count);
 	uint32_t share, share_max;
+	/* As `digest`, for short messages. Several lcores may call it at once. It counts nothing.
+	 */
+	void (*digest_shared)(void *context, const struct digest_job *jobs, uint32_t count);
 };
 
 #endif

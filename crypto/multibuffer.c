@@ -270,6 +270,18 @@ multibuffer_digest(struct multibuffer *m, const struct digest_job *jobs, uint32_
 	}
 }
 
+void
+multibuffer_digest_shared(
+    const struct multibuffer *m, const struct digest_job *jobs, uint32_t count)
+{
+	if (m->has_sha) {
+		sha_pages_digest_short(jobs, count);
+		return;
+	}
+	for (uint32_t i = 0; i < count; i++)
+		digest_serial(&jobs[i]);
+}
+
 /* The jobs of a burst by class, the longest first. */
 struct classes {
 	uint16_t order[SORTED_MAX];

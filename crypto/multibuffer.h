@@ -107,6 +107,10 @@ void multibuffer_close(struct multibuffer *m);
 /* The SHA-256 of each job's data; any count, any mix of lengths, empty ones too. */
 void multibuffer_digest(struct multibuffer *m, const struct digest_job *jobs, uint32_t count);
 
+/* The same for short messages and without a manager, so several lcores may call it at once. */
+void multibuffer_digest_shared(
+    const struct multibuffer *m, const struct digest_job *jobs, uint32_t count);
+
 /* The AES-CMAC (RFC 4493) of each job's data. */
 void multibuffer_mac(struct multibuffer *m, const struct mac_job *jobs, uint32_t count);
 

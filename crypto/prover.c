@@ -9,6 +9,9 @@
 
 enum { HEADER = sizeof(struct message_header), VECTORS_BURST = 32 };
 
+/* So few lcores hash signed headers no faster than the lanes of one. */
+enum { SHARES_UNHASHED_MAX = 2 };
+
 static int config_refuse(const struct crypto_config *config, char *error);
 static void digests_flush(struct crypto *c, struct claims *claims);
 static void macs_flush(struct crypto *c, struct claims *claims);
@@ -314,30 +317,28 @@ merkles_flush(struct crypto *c)
 
 /* Where a verified signature is remembered. Others may collide: they displace it. */
 static struct prover_kept *
-kept_at(struct crypto *c, const uint8_t digest32[32], const uint8_t sig64[64])
+kept_at(struct crypto *c, const uint8_t sig64[64])
 {
-	uint64_t words[2];
-	memcpy(&words[0], digest32, sizeof(words[0]));
-	memcpy(&words[1], sig64, sizeof(words[1]));
-	return &c->kept[(words[0] ^ words[1]) & (PROVER_SIGNATURES_KEPT - 1)];
+	uint64_t word;
+	memcpy(&word, sig64, sizeof(word));
+	return &c->kept[word & (PROVER_SIGNATURES_KEPT - 1)];
 }
 
 static bool
-kept_is(const struct prover_kept *kept, uint32_t node, const uint8_t digest32[32],
-    const uint8_t sig64[64])
+kept_is(const struct prover_kept *kept, uint32_t node, const void *header, const uint8_t sig64[64])
 {
 	return kept->known != PROVER_NOTHING && kept->node == node &&
-	       memcmp(kept->digest32, digest32, sizeof(kept->digest32)) == 0 &&
+	       memcmp(&kept->header, header, HEADER) == 0 &&
 	       memcmp(kept->sig64, sig64, sizeof(kept->sig64)) == 0;
 }
 
 static void
-kept_set(struct prover_kept *kept, enum prover_known known, uint32_t node,
-    const uint8_t digest32[32], const uint8_t sig64[64])
+kept_set(struct prover_kept *kept, enum prover_known known, uint32_t node, const void *header,
+    const uint8_t sig64[64])
 {
 	kept->known = known;
 	kept->node = node;
-	memcpy(kept->digest32, digest32, sizeof(kept->digest32));
+	memcpy(&kept->header, header, HEADER);
 	memcpy(kept->sig64, sig64, sizeof(kept->sig64));
 }
 
@@ -359,6 +360,8 @@ share_verify(void *context, uint32_t i)
 	uint32_t first;
 	uint32_t count = share_of(c, i, &first);
 	uint64_t begin = cpu_cycles();
+	if (c->shares_hash)
+		c->backend.digest_shared(c->backend.context, c->digest_jobs + first, count);
 	c->backend.verify(c->backend.context, c->verify_jobs + first, count);
 	c->share_cycles[i] = cpu_cycles() - begin;
 }
@@ -408,13 +411,15 @@ jobs_run(struct crypto *c, void (*share)(void *context, uint32_t i))
 
 /* The job that decides this claim; PROVER_BURST: it is known to hold. */
 static uint32_t
-job_add(struct crypto *c, uint32_t node, const uint8_t digest32[32], const uint8_t sig64[64])
+job_add(struct crypto *c, uint32_t node, const void *header, const uint8_t sig64[64])
 {
-	struct prover_kept *kept = kept_at(c, digest32, sig64);
-	if (kept_is(kept, node, digest32, sig64))
+	struct prover_kept *kept = kept_at(c, sig64);
+	if (kept_is(kept, node, header, sig64))
 		return kept->known == PROVER_HOLDS ? PROVER_BURST : kept->job;
-	kept_set(kept, PROVER_ASKED, node, digest32, sig64);
+	kept_set(kept, PROVER_ASKED, node, header, sig64);
 	kept->job = c->jobs_count;
+	uint8_t *digest32 = c->digests[c->jobs_count];
+	c->digest_jobs[c->jobs_count] = (struct digest_job){header, HEADER, digest32};
 	c->verify_jobs[c->jobs_count] = (struct verify_job){digest32, sig64, node, false};
 	c->verify_kept[c->jobs_count] = kept;
 	return c->jobs_count++;
@@ -435,18 +440,22 @@ jobs_keep(struct crypto *c)
 static void
 signatures_prove_chunk(struct crypto *c, struct claims *claims, uint32_t start, uint32_t count)
 {
-	for (uint32_t i = 0; i < count; i++) {
-		const struct claim *claim = &claims->list[c->signature_claims[start + i]];
-		c->digest_jobs[i] = (struct digest_job){claim->data, claim->size, c->digests[i]};
-	}
-	c->backend.digest(c->backend.context, c->digest_jobs, count);
 	c->jobs_count = 0;
 	for (uint32_t i = 0; i < count; i++) {
 		const struct claim *claim = &claims->list[c->signature_claims[start + i]];
 		uint32_t node = node_of_key(c, claim->key);
 		c->job_claims[i] = PROVER_BURST + 1;
-		if (node != PROVER_NODE_NONE)
-			c->job_claims[i] = job_add(c, node, c->digests[i], claim->proof);
+		if (node != PROVER_NODE_NONE && claim->size == HEADER)
+			c->job_claims[i] = job_add(c, node, claim->data, claim->proof);
+	}
+	c->shares_hash = c->team != NULL &&
+			 c->jobs_count > SHARES_UNHASHED_MAX * share_jobs_of(c) &&
+			 c->team->lcores_count > SHARES_UNHASHED_MAX;
+	if (c->shares_hash) {
+		c->counters.digests += c->jobs_count;
+		c->counters.hashed_bytes += (uint64_t)c->jobs_count * HEADER;
+	} else if (c->jobs_count > 0) {
+		c->backend.digest(c->backend.context, c->digest_jobs, c->jobs_count);
 	}
 	c->counters.verify_cycles += jobs_run(c, share_verify);
 	c->counters.verifications += c->jobs_count;
@@ -718,15 +727,12 @@ made_keep(struct crypto *c)
 static void
 seal_own_keep(struct crypto *c, const struct send *sends, uint32_t count)
 {
-	uint32_t signed_count = 0;
 	for (uint32_t i = 0; i < count; i++) {
 		if (!seals_signature(&sends[i]))
 			continue;
-		const uint8_t *digest32 = c->digests[signed_count++];
 		const uint8_t *sig64 = send_proof(c, sends[i].header);
 		if (c->self < c->replicas_count && set_has(sends[i].to, c->self))
-			kept_set(
-			    kept_at(c, digest32, sig64), PROVER_HOLDS, c->self, digest32, sig64);
+			kept_set(kept_at(c, sig64), PROVER_HOLDS, c->self, sends[i].header, sig64);
 	}
 }
 

@@ -34,7 +34,7 @@ struct prover_kept {
 	uint32_t node;
 	uint32_t job; /* where it is asked */
 	enum prover_known known;
-	uint8_t digest32[32];
+	struct message_header header;
 	uint8_t sig64[SIGNATURE_SIZE];
 };
 
@@ -81,7 +81,8 @@ struct crypto {
 	struct verify_job verify_jobs[PROVER_BURST];
 	struct prover_kept *verify_kept[PROVER_BURST]; /* where each verdict is remembered */
 	uint32_t jobs_count;
-	uint32_t share_jobs;		     /* in each share of them but the last */
+	bool shares_hash;    /* each share of verify_jobs runs its digest_jobs first */
+	uint32_t share_jobs; /* in each share of them but the last */
 	uint64_t share_cycles[PROVER_BURST]; /* that each share of them took */
 	uint32_t job_claims[PROVER_BURST];   /* of the claims of a chunk: the job that decides it */
 	struct merkle_claim merkle_claims[PROVER_BURST];

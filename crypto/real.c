@@ -36,6 +36,13 @@ real_digest(void *context, const struct digest_job *jobs, uint32_t count)
 }
 
 static void
+real_digest_shared(void *context, const struct digest_job *jobs, uint32_t count)
+{
+	const struct real *r = context;
+	multibuffer_digest_shared(&r->multibuffer, jobs, count);
+}
+
+static void
 real_mac(void *context, const struct mac_job *jobs, uint32_t count)
 {
 	struct real *r = context;
@@ -69,6 +76,7 @@ real_open(const struct crypto_config *config, char *error)
 	r->crypto.backend = (struct crypto_backend){
 	    .context = r,
 	    .digest = real_digest,
+	    .digest_shared = real_digest_shared,
 	    .mac = real_mac,
 	    .sign = real_sign,
 	    .verify = real_verify,

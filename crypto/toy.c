@@ -202,6 +202,7 @@ toy_open(const struct crypto_config *config, char *error)
 	t->crypto.backend = (struct crypto_backend){
 	    .context = t,
 	    .digest = toy_digest,
+	    .digest_shared = toy_digest,
 	    .mac = toy_mac,
 	    .sign = toy_sign,
 	    .verify = toy_verify,

@@ -42,6 +42,13 @@ multibuffer_close(struct multibuffer *m)
 void
 multibuffer_digest(struct multibuffer *m, const struct digest_job *jobs, uint32_t count)
 {
+	multibuffer_digest_shared(m, jobs, count);
+}
+
+void
+multibuffer_digest_shared(
+    const struct multibuffer *m, const struct digest_job *jobs, uint32_t count)
+{
 	(void)m;
 	for (uint32_t i = 0; i < count; i++) {
 		SHA256_CTX context;

@@ -24,7 +24,7 @@ enum {
 enum claim_kind {
 	CLAIM_DIGEST,	 /* proof: the SHA-256 of data */
 	CLAIM_MAC,	 /* proof: 16 bytes, under the link key from `key` to this node */
-	CLAIM_SIGNATURE, /* proof: 64 bytes, by `key` */
+	CLAIM_SIGNATURE, /* proof: 64 bytes, by `key`; data is a header */
 	CLAIM_MERKLE,	 /* proof: as in message.h, `depth` levels, root signed by `key` */
 	CLAIM_COUNTER,	 /* proof: 16 bytes, by the trusted counter of replica `key` */
 	CLAIM_OUTLINE,	 /* proof: the SHA-256 of the outline of the batch at data (outline.h) */

@@ -161,8 +161,8 @@ account_open_crypto(struct account *a, const struct crypto_config *config, char 
 	if (a->crypto == NULL)
 		return false;
 	a->toy = a->crypto->backend;
-	a->crypto->backend =
-	    (struct crypto_backend){a, digest, mac, sign, verify, a->way->share, a->way->share_max};
+	a->crypto->backend = (struct crypto_backend){
+	    a, digest, mac, sign, verify, a->way->share, a->way->share_max, digest};
 	/* The Merkle trees hold a copy of the backend. */
 	merkle_close(a->crypto->merkle);
 	return prover_open_merkle(a->crypto, error) == 0;

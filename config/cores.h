@@ -12,11 +12,20 @@
 bool cores_mode_shards(const struct options *o);
 bool cores_mode_has_pillars(const struct options *o);
 
+/* Does the mode accept these --instances and --pillars? False: one line in `error`. */
+bool cores_fit(const struct options *o, struct config_error *error);
+
 /* Do nodes sign or verify for each operation or batch? Needs resolved options. */
 bool cores_signs(const struct options *o);
 
 /* One instance for each lcore but the executor's. Needs only the resolved mode. */
 uint32_t cores_instances(const struct options *o, uint32_t lcores_count);
+
+/*
+ * The same for `lcores` in a cluster file. Its clients cannot know whether the replicas have
+ * --data, so a mode that has instances only in benchmarks gets one.
+ */
+uint32_t cores_instances_of_file(const struct options *o, uint32_t lcores_count);
 
 /* The lcores of each replica, where a whole cluster and its clients have lcores_count. Likewise. */
 uint32_t cores_per_replica(const struct options *o, uint32_t lcores_count);

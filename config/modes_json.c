@@ -55,6 +55,7 @@ static const struct bit_name options[] = {
     {ACCEPTS_STABLE_LEADER, "--stable-leader"},
     {ACCEPTS_WAIT_ALL, "--wait-all"},
     {ACCEPTS_ROUTING, "--routing"},
+    {ACCEPTS_BENCHMARK_INSTANCES, "--instances (benchmarks)"},
     {0},
 };
 

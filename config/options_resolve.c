@@ -4,6 +4,7 @@
  * contradict each other. What was written always wins over what is derived.
  * Pure; start only.
  */
+#include "config/cores.h"
 #include "config/option_table.h"
 #include "config/options.h"
 #include "config/options_load.h"
@@ -201,9 +202,12 @@ interval_shared(const struct options *options)
 	bool stores = options->data != NULL || options->app_file != NULL ||
 		      options_service(options) || options->workload == WORKLOAD_STORE;
 	uint32_t least = (spread && !stores ? 8 : 2) * options->window;
+	/* Where all replicas propose, batches are smaller. */
+	least *= spread && !stores && options_all_propose(options) ? 2 : 1;
 	/* A round has a batch of each replica, and a checkpoint takes rounds to become stable. */
 	uint32_t batches = (options_lanes(options) ? 8 : 4) * options->replicas;
-	if (options_all_propose(options) && share < batches)
+	if (options_all_propose(options) && share < batches &&
+	    (options->instances == 1 || least < batches))
 		return batches;
 	if (share >= least || options->instances == 1)
 		return share;
@@ -237,15 +241,8 @@ check_accepted(const struct options *options, const struct options_program *prog
 	}
 	struct config_error cause;
 	if (settings_check(protocol, options->settings, &cause) != 0 ||
-	    !terms_lanes_fit(options, &cause))
+	    !terms_lanes_fit(options, &cause) || !cores_fit(options, &cause))
 		return fail(program, error, "%.400s", cause.text);
-	if (options->instances > 1 && (protocol->accepts & ACCEPTS_INSTANCES) == 0)
-		return fail(program, error,
-		    "--instances %u does not fit mode %s, which has one instance: give 1",
-		    options->instances, protocol->name);
-	if (options->pillars > 0 && (protocol->accepts & ACCEPTS_PILLARS) == 0)
-		return fail(
-		    program, error, "--pillars does not fit mode %s: give 0", protocol->name);
 	return 0;
 }
 

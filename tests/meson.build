@@ -126,7 +126,8 @@ foreach suite : unit_suites + (store_built ? store_unit_suites : [])
     c_args: unit_args, override_options: suite_options,
     dependencies: [cunit_dep, math_dep] + suite[2])
   # The history's places are many, and most are never touched: meson would have them filled.
-  test(name, unit, suite: name in ['channel', 'peer'] ? ['unit', 'tsan'] : 'unit', timeout: 300,
+  test(name, unit, suite: name in ['channel', 'peer', 'prover'] ? ['unit', 'tsan'] : 'unit',
+    timeout: 300,
     workdir: meson.project_source_root(),
     env: name == 'recorder' ? untouched : [])
 endforeach

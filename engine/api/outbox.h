@@ -70,8 +70,9 @@ enum delivery_kind {
 	DELIVERY_ROLLBACK, /* undo what was executed after seq; EVENT_STATE follows */
 	DELIVERY_TRANSFER, /* fetch the state of checkpoint (seq, digest); EVENT_STATE follows */
 	/* Persistent transfers only (engine/state/transfer.h). `client` is a replica. */
-	DELIVERY_HOLD,	/* keep the checkpoint at seq for it, instead of the last one; 0: none */
-	DELIVERY_OFFER, /* it holds the proven checkpoint (seq, digest) for this replica */
+	DELIVERY_HOLD,	   /* keep the checkpoint at seq for it, instead of the last one; 0: none */
+	DELIVERY_OFFER,	   /* it holds the proven checkpoint (seq, digest) for this replica */
+	DELIVERY_FRONTIER, /* sibling instances must deliver up to seq, as after a batch there */
 };
 
 /* Work for the executor, in the order given; batches in the order of `seq`. */
@@ -81,9 +82,11 @@ struct delivery {
 	uint16_t client;    /* RECALL, READ, HOLD, OFFER */
 	bool checkpoint;    /* BATCH: take the state's digest right after it */
 	bool mark;	    /* BATCH: a later ROLLBACK may name its seq */
+	bool filler;	    /* BATCH: empty, and sibling instances need not follow it */
 	bool supersedes;    /* TRANSFER: states fetched earlier, at seq or above, are abandoned */
 	bool diverged;	    /* TRANSFER: see outbox_diverged() */
 	bool at_least;	    /* TRANSFER: a sibling's transfer to a later state goes on instead */
+	bool forward;	    /* TRANSFER: the newest checkpoint here stands in for any older one */
 	uint64_t timestamp; /* RECALL, READ */
 	uint64_t seq;	    /* BATCH: instance-local, gapless, from 1; STABLE, ROLLBACK, TRANSFER */
 	const uint8_t *batch;  /* BATCH: batch_size bytes in the log, aligned to 8, kept until

@@ -136,7 +136,7 @@ struct executed {
 struct moved {
 	uint64_t seq;
 	const uint8_t *state_digest32; /* of a checkpoint there; NULL: none is kept there */
-	const void *bookmark;	       /* the last one delivered up to there; NULL on a pillar */
+	const void *bookmark;	       /* the last one delivered up to there, by this instance */
 	bool done; /* false: it could not be done (history gone, transfer given up), seq is
 		      where the state stands all the same */
 };
@@ -156,7 +156,7 @@ struct event {
 	uint64_t now_ns;       /* the clock of all timers; where it began means nothing */
 	uint64_t wall_us;      /* replica: the time of day by its own host, in microseconds since
 				  1970; 0: unknown. For batches alone (engine/api/batch.h) */
-	uint64_t frontier;     /* highest seq delivered by any sibling instance */
+	uint64_t frontier;     /* highest seq delivered by any sibling instance, but for fillers */
 	const bool *holds;     /* MESSAGE: the result of each claim that screen() added, in order */
 	uint32_t claims_count; /* MESSAGE: how many those are */
 	uint32_t held_ms;      /* MESSAGE: how long a long execution may have held it up */
@@ -337,6 +337,8 @@ enum protocol_options {
 	ACCEPTS_STABLE_LEADER = 1 << 5,
 	ACCEPTS_WAIT_ALL = 1 << 6,
 	ACCEPTS_ROUTING = 1 << 7,
+	/* Several instances, also on pillars, but in benchmarks only. Each has a bookmark. */
+	ACCEPTS_BENCHMARK_INSTANCES = 1 << 8,
 };
 
 /* A message type in a mask of struct protocol_traits: MESSAGE_ORDERED, or a protocol's own. */

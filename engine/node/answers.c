@@ -106,7 +106,8 @@ answers_room(struct answers *a, uint32_t instance)
 {
 	if (a->links_count == 0)
 		return shard_room(a->shard, 0);
-	return parcel_for(a, pillar_of(a, instance), sizeof(struct parcel_answer)) != NULL;
+	return parcel_for(
+		   a, pillar_of(a, instance), sizeof(struct parcel_answer) + BOOKMARK_SIZE) != NULL;
 }
 
 static struct parcel_answer *
@@ -159,6 +160,9 @@ answers_moved(struct answers *a, uint32_t instance, const struct moved *moved, u
 		return;
 	}
 	struct parcel_answer *answer = answer_add(a, instance);
+	struct parcel *p = a->filling[pillar_of(a, instance)];
+	memcpy(parcel_add(p, BOOKMARK_SIZE), moved->bookmark, BOOKMARK_SIZE);
+	answer->size += BOOKMARK_SIZE;
 	answer->kind = PARCEL_STATE;
 	answer->seq = moved->seq;
 	answer->done = moved->done;

@@ -67,7 +67,7 @@ struct parcel_delivery {
 enum parcel_kind {
 	PARCEL_RESULTS, /* results_count of them follow, then their bytes */
 	PARCEL_LAST,	/* the batch is done */
-	PARCEL_STATE,	/* EVENT_STATE */
+	PARCEL_STATE,	/* EVENT_STATE; BOOKMARK_SIZE bytes of its bookmark follow */
 };
 
 /* A record of answers. */

@@ -133,6 +133,8 @@ parcel_for(struct pillar *p, uint32_t size)
 static void
 delivery_note(struct pillar_machine *machine, const struct delivery *d)
 {
+	if (d->kind == DELIVERY_BATCH && !d->filler)
+		machine->frontier = d->seq;
 	if (d->kind == DELIVERY_BATCH)
 		machine->slot_next = d->seq + 1;
 	else if (d->kind == DELIVERY_TRANSFER)
@@ -173,7 +175,7 @@ frontier_set(struct pillar *p)
 {
 	uint64_t frontier = p->told;
 	for (uint32_t i = 0; i < p->shard->config.machines_count; i++) {
-		uint64_t delivered = p->machines[i].slot_next - 1;
+		uint64_t delivered = p->machines[i].frontier;
 		frontier = delivered > frontier ? delivered : frontier;
 	}
 	p->shard->frontier = frontier;
@@ -232,6 +234,7 @@ state_step(struct pillar *p, const struct parcel_answer *answer)
 	/* What the machine delivers in this step comes after the move. */
 	machine->moves = answer->moves;
 	machine->slot_next = answer->seq + 1;
+	machine->frontier = answer->seq;
 	struct event event = {
 	    .type = EVENT_STATE,
 	    .now_ns = p->shard->now_ns,
@@ -239,6 +242,7 @@ state_step(struct pillar *p, const struct parcel_answer *answer)
 	    .frontier = p->shard->frontier,
 	    .moved = {.seq = answer->seq,
 		.done = answer->done,
+		.bookmark = answer + 1,
 		.state_digest32 = answer->checkpoint ? answer->digest32 : NULL},
 	};
 	shard_step(p->shard, answer->instance / p->pillars_count, &event);

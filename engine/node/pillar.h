@@ -49,6 +49,7 @@ struct pillar_counters {
 /* What is known here of one machine. */
 struct pillar_machine {
 	uint64_t slot_next; /* to be delivered */
+	uint64_t frontier;  /* up to here its siblings must follow it */
 	uint32_t asks;	    /* TRANSFERs it has asked for */
 	uint32_t moves;	    /* as the last EVENT_STATE says */
 };

@@ -263,6 +263,8 @@ plan_executor(struct plan *plan, const struct plan_input *input)
 	    .result_size_max = result_size_max,
 	    .size_max = app == &app_kv && o->workload == WORKLOAD_STORE ? STATE_SIZE_ANY : 0,
 	    .lanes_count = options_lanes(o) ? o->replicas : 0,
+	    .bookmarks_count =
+		(input->protocol->accepts & ACCEPTS_BENCHMARK_INSTANCES) != 0 ? o->instances : 0,
 	    .marks_max = 2,
 	    .queued_max = o->workload == WORKLOAD_STORE ? PLAN_QUEUED_MAX : 0,
 	    .huge_pages = true,

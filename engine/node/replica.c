@@ -119,6 +119,7 @@ stable_note(struct replica *r, uint64_t position)
 static void
 state_adopted(struct replica *r, uint64_t position, bool was_here)
 {
+	r->newest = position;
 	if (r->supersedes && position != 0) {
 		r->stable = r->revocable = position;
 		if (r->archive.journal != NULL &&
@@ -159,6 +160,8 @@ transfer_start(struct replica *r, const struct delivery *d)
 	if (r->answers.links_count > 0 && position < r->transfer.stable &&
 	    state_root(&r->executor.state, r->transfer.stable, root32))
 		position = r->transfer.stable;
+	if (d->forward && position < r->newest && state_root(&r->executor.state, r->newest, root32))
+		position = r->newest;
 	executor_abandon(&r->executor);
 	batches_forget(r);
 	/* Nothing is queued and nothing of what comes is executed: see `forgetting`. */
@@ -216,6 +219,12 @@ transfer_finish(struct replica *r)
 	replica_state_moved(r, done);
 }
 
+static uint8_t *
+bookmark_of(const struct replica *r, uint32_t instance)
+{
+	return r->executor.bookmark + (size_t)instance * r->executor.bookmark_stride;
+}
+
 /* EVENT_STATE to an instance that is owed one. False: no room for it. */
 static bool
 moved_step(struct replica *r)
@@ -238,7 +247,7 @@ moved_step(struct replica *r)
 	    .seq = seq,
 	    .done = r->moved_done,
 	    .state_digest32 = named ? root32 : NULL,
-	    .bookmark = r->executor.bookmark,
+	    .bookmark = bookmark_of(r, instance),
 	};
 	/* What the machine delivers in this step comes after the move. */
 	r->moved &= r->moved - 1;
@@ -318,6 +327,10 @@ delivery_take(struct replica *r, const struct delivery *d, uint64_t wall_us)
 		break;
 	case DELIVERY_TRANSFER:
 		transfer_start(r, d);
+		break;
+	case DELIVERY_FRONTIER:
+		if (d->seq > r->merge.frontier)
+			r->merge.frontier = d->seq;
 		break;
 	case DELIVERY_HOLD:
 		transfer_hold(&r->transfer, d->client, slot_position(r, d->seq));
@@ -418,19 +431,28 @@ deliveries_take(struct replica *r)
 
 /* ---- results ----------------------------------------------------------- */
 
+static void
+bookmark_write(struct replica *r)
+{
+	if (r->batch.bookmark == NULL)
+		return;
+	uint8_t *bookmark = bookmark_of(r, r->instance);
+	state_modify(&r->executor.state, bookmark, r->executor.bookmark_size);
+	memcpy(bookmark, r->batch.bookmark, r->executor.bookmark_size);
+}
+
 /* Gives the state after the batch its name, where somebody asked for one. */
 static void
 state_name(struct replica *r, bool checkpoint)
 {
 	enum phase before = phase_enter(PHASE_EXECUTE);
-	if (checkpoint && r->batch.bookmark != NULL) {
-		state_modify(&r->executor.state, r->executor.bookmark, r->executor.bookmark_size);
-		memcpy(r->executor.bookmark, r->batch.bookmark, r->executor.bookmark_size);
-	}
-	if (checkpoint)
+	if (checkpoint) {
+		bookmark_write(r);
+		r->newest = r->position;
 		executor_checkpoint(&r->executor, r->position, r->digest32);
-	else if (r->slot_mark)
+	} else if (r->slot_mark) {
 		executor_mark(&r->executor, r->position);
+	}
 	r->slot_mark = false;
 	/* It was stable before we got here: what is older goes. */
 	if (checkpoint && r->stable >= r->position)
@@ -449,6 +471,7 @@ batch_finish(struct replica *r)
 	bool whole = r->instance + 1u == r->merge.instances_count;
 	r->slot_mark |= r->batch.mark;
 	if (r->batch.checkpoint && !whole) {
+		bookmark_write(r);
 		r->deferred |= 1ull << r->instance;
 		r->running = false;
 		return true;

@@ -134,6 +134,7 @@ struct replica {
 	bool history;	     /* marks and checkpoints can be kept */
 	bool blocked;	     /* the last burst lacked envelopes, or yielded */
 	uint64_t stable;     /* position of the newest stable checkpoint, executed or not */
+	uint64_t newest;     /* of the last checkpoint that was taken or adopted */
 	uint64_t revocable;  /* of the last fetched state that a later TRANSFER may supersede */
 	uint64_t diverged;   /* of a TRANSFER with outbox_diverged(); the owner may stop it */
 	struct transfer transfer;

@@ -402,14 +402,24 @@ options_valid(const struct executor_options *options)
 	       options->result_size_max <= APP_REPLY_SIZE_MAX;
 }
 
+/* Bytes of bookmarks that do not fit the header. */
+static uint32_t
+bookmarks_size(const struct executor_options *options)
+{
+	if (options->bookmarks_count > 1)
+		return options->bookmarks_count * bookmark_size(options->lanes_count);
+	return bookmark_size(options->lanes_count) > BOOKMARK_SIZE ? BOOKMARK_SIZE_MAX : 0;
+}
+
 struct state_options
 executor_state_options(const struct executor_options *options)
 {
 	/* The header's page, and a page for the alignment of the application's part. */
 	uint64_t size = 2 * STATE_PAGE_SIZE + session_region_size(&options->sessions) +
 			options->app->region_size(&options->app_options);
-	if (bookmark_size(options->lanes_count) > BOOKMARK_SIZE)
-		size += 2 * STATE_PAGE_SIZE;
+	if (bookmarks_size(options) > 0)
+		size += (1 + (bookmarks_size(options) + STATE_PAGE_SIZE - 1ULL) / STATE_PAGE_SIZE) *
+			STATE_PAGE_SIZE;
 	return (struct state_options){
 	    .size = size,
 	    .size_max = options->size_max,
@@ -445,8 +455,9 @@ lay_out(struct executor *executor, const struct executor_options *options)
 		return -ENOMEM;
 	executor->epoch = (void *)((uint8_t *)executor->header + EXECUTOR_EPOCH_OFFSET);
 	executor->bookmark_size = bookmark_size(options->lanes_count);
-	executor->bookmark = executor->bookmark_size > BOOKMARK_SIZE
-				 ? state_reserve(state, BOOKMARK_SIZE_MAX, STATE_PAGE_SIZE)
+	executor->bookmark_stride = options->bookmarks_count > 1 ? executor->bookmark_size : 0;
+	executor->bookmark = bookmarks_size(options) > 0
+				 ? state_reserve(state, bookmarks_size(options), STATE_PAGE_SIZE)
 				 : executor->header->bookmark;
 	if (executor->bookmark == NULL)
 		return -ENOMEM;

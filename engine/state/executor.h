@@ -60,6 +60,7 @@ struct executor_options {
 	uint32_t result_size_max;   /* bytes of one reply; EXECUTOR_RESULT_SIZE_MIN ..
 				       APP_REPLY_SIZE_MAX */
 	uint32_t lanes_count;	    /* for bookmark_size() */
+	uint32_t bookmarks_count;   /* one for each instance; 0: all share one */
 	uint64_t size_max;	    /* as in struct state_options; it may differ among replicas */
 	uint32_t undo_count;	    /* blocks of history (engine/state/state.h); 0: none */
 	uint32_t checkpoints_max;   /* checkpoints needed at once */
@@ -135,6 +136,7 @@ struct executor {
 	struct executor_epoch *epoch;	/* in the same page */
 	uint8_t *bookmark;		/* in the header, or behind its page if it is larger */
 	uint32_t bookmark_size;
+	uint32_t bookmark_stride; /* bytes from one instance's to the next */
 	struct epoch_verifier verifier;
 	uint32_t seat_slots; /* 0: the cluster has no epochs */
 	bool stop_executed;  /* here, though perhaps undone since: only for ENGINE_STOP_LOCAL */

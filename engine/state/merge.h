@@ -29,7 +29,7 @@ struct merge {
 	uint16_t instances_count;
 	uint16_t turn;				  /* the instance whose slot is next */
 	uint64_t slot;				  /* the slot that is next of that instance */
-	uint64_t frontier;			  /* highest slot that any instance has delivered */
+	uint64_t frontier;			  /* highest slot that all instances must deliver */
 	uint64_t slots_next[MERGE_INSTANCES_MAX]; /* to be pushed next */
 };
 
@@ -92,7 +92,7 @@ merge_push(struct merge *merge, uint16_t instance, const struct delivery *delive
 	struct delivery *queue = merge->queues + (uint64_t)instance * (merge->queue_mask + 1);
 	queue[slot & merge->queue_mask] = *delivery;
 	merge->slots_next[instance] = delivery->seq + 1;
-	if (delivery->seq > merge->frontier)
+	if (delivery->seq > merge->frontier && !delivery->filler)
 		merge->frontier = delivery->seq;
 	return true;
 }

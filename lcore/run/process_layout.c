@@ -137,7 +137,15 @@ idle_remedy(const struct process *p, const struct program_state *program, char *
 	else if (!cores_mode_shards(o))
 		(void)snprintf(text, REMEDY_SIZE,
 		    "%s%s orders on one lcore; give fewer, or take a mode with instances (--modes)",
-		    o->mode->name, o->tentative ? " --tentative" : "");
+		    o->mode->name,
+		    o->tentative      ? " --tentative"
+		    : o->data != NULL ? " --data"
+				      : "");
+	else if (cores_instances(o, count) >
+		 RTE_MAX(o->instances, cores_instances_of_file(o, count)))
+		(void)snprintf(text, REMEDY_SIZE,
+		    "write 'instances %u' in all nodes' cluster file, in place of any 'lcores'",
+		    cores_instances(o, count));
 	else if (cores_instances(o, count) > o->instances)
 		(void)snprintf(text, REMEDY_SIZE,
 		    "write 'lcores %u' in all nodes' cluster file, in place of any 'instances'%s",

@@ -96,7 +96,8 @@ file_apply(struct program_state *p, struct config_error *error)
 	/* A mode without replication has one replica: the file's first. */
 	o->replicas = options_mode_single(o->mode) ? 1 : p->file.replicas_count;
 	o->faults = p->file.f;
-	o->instances = p->file.lcores != 0 ? cores_instances(o, p->file.lcores) : p->file.instances;
+	o->instances =
+	    p->file.lcores != 0 ? cores_instances_of_file(o, p->file.lcores) : p->file.instances;
 	if (o->mode->sequenced && p->file.sequencers_count == 0) {
 		config_error_set(error, 0,
 		    "%s: has no 'sequencer' line, and mode %s needs one; add 'sequencer %s'",

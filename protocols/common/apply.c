@@ -23,6 +23,10 @@ apply_committed(struct apply *a, const struct log *log, struct outbox *out)
 		struct delivery *d = apply_batch(a->me, ++a->delivered, out);
 		d->batch = log_read(log, d->seq, &d->batch_size);
 		check(d->batch != NULL);
+		if (d->checkpoint && a->bookmark != NULL) {
+			a->bookmark->id = (struct log_id){d->seq, log_term(log, d->seq)};
+			d->bookmark = a->bookmark;
+		}
 		if (a->me->now_ns < a->pace.end_ns)
 			apply_pace_charge(a, 1);
 	}
@@ -64,7 +68,7 @@ apply_requeue(const struct apply *a, const struct log *log, struct requests *q)
 void
 apply_fetch(struct apply *a, uint64_t seq, const uint8_t *state32, struct outbox *out)
 {
-	apply_transfer(seq, state32, out);
+	apply_transfer(seq, state32, out)->forward = a->bookmark != NULL;
 	a->moving = true;
 	a->fetching = seq;
 }

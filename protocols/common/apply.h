@@ -25,6 +25,12 @@ struct apply_pace {
 	uint64_t resume_ns; /* when the present pause ends, or TIME_NEVER: a timer of the owner */
 };
 
+/* What a checkpoint says about its last entry. */
+union apply_bookmark {
+	struct log_id id;
+	uint8_t bytes[BOOKMARK_SIZE];
+};
+
 struct apply {
 	const struct member *me;
 	uint64_t delivered;
@@ -35,6 +41,7 @@ struct apply {
 	bool moving;	   /* EVENT_STATE is awaited, and nothing is delivered */
 	uint64_t fetching; /* the checkpoint of the last apply_fetch() */
 	struct apply_pace pace;
+	union apply_bookmark *bookmark; /* optional, the owner's: of the checkpoint under way */
 };
 
 void apply_init(struct apply *a, const struct member *me);

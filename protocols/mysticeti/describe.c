@@ -26,6 +26,7 @@ static const struct protocol_rule rules[] = {
     MUTANT(MYSTICETI_CITES_FIRST_TWIN, "--search"),
     MUTANT(MYSTICETI_COMMITS_PRIVATE, "--search"),
     MUTANT(MYSTICETI_QUOTAS_LOCAL, "--search"),
+    MUTANT(MYSTICETI_SIBLINGS_UNCALLED, "--instances 3"),
     {0},
 };
 
@@ -48,6 +49,7 @@ const struct protocol mysticeti_protocol = {
     .reply_quorum = QUORUM_OF_WEAK,
     .flags = PROTOCOL_DURABLE | PROTOCOL_VOTES_SIGNED | PROTOCOL_REQUESTS_SIGNED | PROTOCOL_DAG |
 	     PROTOCOL_OUTLINES,
+    .accepts = ACCEPTS_BENCHMARK_INSTANCES,
     .message_delays = 7,
     .message_delays_paper = 6,
     .departure = "rounds stop while idle, and waking the others takes a message delay",

@@ -91,6 +91,7 @@ enum mysticeti_mutant {
 	MYSTICETI_CITES_FIRST_TWIN, /* of twins, the first is cited even if only another votes */
 	MYSTICETI_COMMITS_PRIVATE,  /* the blocks behind a commit are named only once rounds stop */
 	MYSTICETI_QUOTAS_LOCAL,	    /* no batch is accepted beyond the own allowance */
+	MYSTICETI_SIBLINGS_UNCALLED, /* an instance waits behind its fillers for ever */
 };
 
 extern const struct machine mysticeti_replica;

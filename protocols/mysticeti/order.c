@@ -49,15 +49,21 @@ marked_block(const struct dag *d, uint64_t round, uint16_t author)
 	return best;
 }
 
-/* Some empty blocks take positions too, or rounds could go on without a checkpoint to free them. */
+/*
+ * Some empty blocks take positions too, or rounds could go on without a checkpoint to free them.
+ * With several instances all do, so that an idle one keeps up.
+ */
 static void
 block_append(struct mysticeti *r, struct dag_block *b)
 {
 	dag_discharge(&r->dag, b);
-	if (b->batch_size == 0 && b->round % DAG_EMPTY_STRIDE != 0)
+	if (b->batch_size == 0 && b->round % DAG_EMPTY_STRIDE != 0 &&
+	    r->me.config.instances_count == 1)
 		return;
 	r->order.blocks[r->order.end - r->order.start] = b;
 	b->position = ++r->order.end;
+	if (b->batch_size > 0)
+		r->order.batch_last = b->position;
 	/* Replies wait until the own journal shows the commit, for the sake of offline backups. */
 	r->restart.due |= b->batch_size > 0;
 }
@@ -181,6 +187,7 @@ deliver(struct mysticeti *r, struct outbox *out)
 	check(b->position == d->seq);
 	d->batch = dag_batch(&r->dag, b);
 	d->batch_size = b->batch_size;
+	d->filler = b->batch_size == 0;
 	time_bound(r, d);
 	r->may_accept |= !order_is_blocked(r) && r->dag.pending_count > 0;
 	if (!d->checkpoint)
@@ -317,7 +324,7 @@ mysticeti_on_state(struct mysticeti *r, const struct moved *moved, struct outbox
 	r->order.cursor = bookmark.cursor;
 	r->order.start = r->order.end = bookmark.start;
 	r->order.delivered = r->order.executed = moved->seq;
-	r->order.retimed_seq = 0;
+	r->order.retimed_seq = r->order.awaited = r->order.batch_last = 0;
 	r->may_commit = true;
 	r->own.outdated = true;
 	r->repair.sweep_ns = 0;

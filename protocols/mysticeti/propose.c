@@ -22,8 +22,8 @@ enum {
  * Rounds go on while a batch is unsettled, and for a peer that asks. After memory loss they go on
  * until the forgotten votes and claims are obsolete.
  */
-static bool
-has_work(const struct mysticeti *r)
+bool
+mysticeti_has_work(const struct mysticeti *r)
 {
 	for (uint16_t author = 0; author < r->dag.n; author++) {
 		if (r->dag.authors[author].latest_batch > settled_round(r, author) ||
@@ -103,7 +103,8 @@ mysticeti_plan(struct mysticeti *r)
 		if (next != r->own.next)
 			r->own.since_ns = 0;
 		r->own.next = next;
-		r->own.urged = next != 0 && (r->dag.high >= next || has_work(r));
+		r->own.urged = next != 0 && (r->dag.high >= next || mysticeti_has_work(r) ||
+						r->order.end < r->order.frontier);
 		r->own.wait_ns = next != 0 ? wait_ns(r, next - 1) : 0;
 		r->own.outdated = false;
 	}

@@ -664,7 +664,8 @@ mysticeti_tick(struct mysticeti *r, struct outbox *out)
 {
 	struct dag *d = &r->dag;
 	bool waits = r->own.round > d->top || r->own.goal > r->order.cursor.slot ||
-		     order_is_blocked(r) || r->restart.recovering || waits_long(r);
+		     (order_is_blocked(r) && !order_is_parked(r)) || r->restart.recovering ||
+		     waits_long(r);
 	r->repair.tick_ns = r->me.now_ns + r->me.config.view_timeout_ns / MYSTICETI_TICKS;
 	if (d->top != r->repair.top)
 		r->repair.round_ticks = max_u32(r->repair.waited, r->repair.round_ticks / 2);

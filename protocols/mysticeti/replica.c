@@ -61,7 +61,7 @@ static void
 init(void *self, const struct protocol_config *config)
 {
 	struct mysticeti *r = self;
-	check(config->instances_count == 1);
+	check(config->instances_count == 1 || !config->durable);
 	check(config->request_proof == PROOF_SIGNATURE || config->request_proof == PROOF_NONE);
 	member_init(&r->me, config);
 	fetch_init(&r->fetcher, &r->me, MYSTICETI_ANSWERS);
@@ -136,6 +136,26 @@ tick(struct mysticeti *r, struct outbox *out)
 DISPATCH_MESSAGES(struct mysticeti, MESSAGES, mysticeti_type_name);
 DISPATCH_TIMERS(struct mysticeti, TIMERS);
 
+/*
+ * A commit takes several positions at once, so an instance that follows a sibling overshoots it. If
+ * the sibling followed in turn, rounds would never stop. So empty blocks are fillers, and siblings
+ * are called only when those are in the way of work.
+ */
+static void
+siblings_meet(struct mysticeti *r, uint64_t frontier, struct outbox *out)
+{
+	r->own.outdated |= frontier != r->order.frontier;
+	r->order.frontier = frontier;
+	if (r->order.end <= max_u64(r->order.delivered, r->order.awaited) ||
+	    !RULE(MYSTICETI_SIBLINGS_UNCALLED))
+		return;
+	if (r->order.batch_last <= r->order.delivered && r->requests.pool.count == 0 &&
+	    !r->restart.recovering && !mysticeti_has_work(r))
+		return;
+	r->order.awaited = r->order.end;
+	*outbox_deliver(out) = (struct delivery){.kind = DELIVERY_FRONTIER, .seq = r->order.end};
+}
+
 static void
 step(void *self, const struct event *event, struct outbox *out)
 {
@@ -154,6 +174,8 @@ step(void *self, const struct event *event, struct outbox *out)
 	mysticeti_advance(r, out);
 	if (!r->begun)
 		return;
+	if (r->me.config.instances_count > 1)
+		siblings_meet(r, event->frontier, out);
 	if (r->restart.recovering)
 		mysticeti_recover(r, out);
 	mysticeti_plan(r);
@@ -196,7 +218,7 @@ DISPATCH_FIGURES(struct mysticeti, figures, GAUGE("view", dag.top), GAUGE("commi
 const struct machine mysticeti_replica = {
     .sends_per_step = CHECKPOINTS_KEPT + 4,
     .large_per_step = 1,
-    .deliveries_per_step = MYSTICETI_DELIVERIES + CHECKPOINTS_KEPT + 2,
+    .deliveries_per_step = MYSTICETI_DELIVERIES + CHECKPOINTS_KEPT + 3,
     .keeps_per_step = CHECKPOINTS_KEPT + 4,
     .restated_size = restated_size,
     .claims_per_message = claims_per_message,

@@ -107,6 +107,9 @@ struct mysticeti {
 		uint8_t *retimed;    /* a copy of a batch with a later time */
 		uint64_t retimed_seq;
 		uint64_t deferred_ns; /* no commit until then; 0: they are not deferred */
+		uint64_t frontier;    /* sibling instances wait for the positions up to here */
+		uint64_t awaited;     /* and this one has made them follow up to here */
+		uint64_t batch_last;  /* the last position with a batch */
 		union bookmark bookmarks[CHECKPOINTS_KEPT];
 	} order;
 
@@ -191,6 +194,14 @@ order_is_blocked(const struct mysticeti *r)
 	return r->checkpoints.moving || r->order.delivered < r->order.end;
 }
 
+/* Is it ahead of its sibling instances, with nothing but empty blocks? */
+static inline bool
+order_is_parked(const struct mysticeti *r)
+{
+	return r->me.config.instances_count > 1 && !r->checkpoints.moving &&
+	       max_u64(r->order.awaited, r->order.frontier) <= r->order.delivered;
+}
+
 static inline struct mysticeti_vote
 vote_on(const struct dag_block *b)
 {
@@ -209,6 +220,8 @@ void mysticeti_carry(struct mysticeti *r, struct dag_ref ref, const uint8_t *bat
 void mysticeti_intake_tick(struct mysticeti *r, struct outbox *out);
 
 /* propose.c. Each step ends with mysticeti_plan(), which the deadline relies on. */
+/* Would rounds go on, if there were no sibling instances? */
+bool mysticeti_has_work(const struct mysticeti *r);
 void mysticeti_plan(struct mysticeti *r);
 uint64_t mysticeti_propose_deadline(const struct mysticeti *r);
 void mysticeti_propose(struct mysticeti *r, struct outbox *out);

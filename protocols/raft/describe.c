@@ -21,6 +21,7 @@ static const struct protocol_rule rules[] = {
     MUTANT(RAFT_SYNC_OF_ANY_TERM, "--search"),
     MUTANT(RAFT_VOTES_BY_LENGTH, "--search"),
     MUTANT(RAFT_VOTE_UNSAVED, "--search"),
+    MUTANT(RAFT_READS_PAST_SIBLINGS, "--instances 3 --read-only"),
     {0},
 };
 
@@ -35,8 +36,8 @@ const struct protocol raft_protocol = {
     .quorum = QUORUM_OF_MAJORITY,
     .reply_quorum = QUORUM_OF_ONE,
     .flags = PROTOCOL_DURABLE | PROTOCOL_READS_DEFAULT | PROTOCOL_OUTLINES,
-    /* No pillars: a transfer that snapshot.c has cancelled must not be reported as done. */
-    .accepts = ACCEPTS_READ_ONLY,
+    /* The journal would not record that a sibling's snapshot has replaced the log. */
+    .accepts = ACCEPTS_BENCHMARK_INSTANCES | ACCEPTS_READ_ONLY,
     .message_delays = 4,
     .message_delays_paper = 4,
     .replica = &raft_replica,

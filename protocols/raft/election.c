@@ -38,6 +38,14 @@ term_begin(struct raft *r, uint64_t term)
 	r->counts.terms++;
 }
 
+void
+raft_overtaken(struct raft *r, uint64_t term)
+{
+	become_follower(r);
+	if (term > r->me.view)
+		term_begin(r, term);
+}
+
 static void
 newer_term_tell(const struct raft *r, uint16_t replica, struct outbox *out)
 {
@@ -67,7 +75,9 @@ raft_leader_heard(struct raft *r, uint16_t leader, struct outbox *out)
 		return;
 	r->leader = leader;
 	r->following.since_ns = r->me.now_ns;
-	r->client_view = r->me.view * r->me.config.replicas_count + leader;
+	uint32_t n = r->me.config.replicas_count;
+	uint32_t first = bft_primary(&r->me.config, r->me.config.instance, 0);
+	r->client_view = r->me.view * n + (leader + n - first) % n;
 	r->counts.leaders++;
 	outbox_note(out, "enters term %lu, led by replica %lu, committed %lu", r->me.view, leader,
 	    r->log.committed);

@@ -161,7 +161,9 @@ raft_on_read(struct raft *r, const struct message *m)
 		barrier.seq = max_u64(barrier.seq, r->leading.noop_index);
 	if (!RULE(RAFT_ROUND_REUSED))
 		barrier.round = 1;
-	if (!vitals_clock_is_right(&r->vitals))
+	/* Only the next index follows all that siblings have answered in the merged order. */
+	if ((raft_has_siblings(r) && RULE(RAFT_READS_PAST_SIBLINGS)) ||
+	    !vitals_clock_is_right(&r->vitals))
 		barrier.seq = r->leading.needed = r->log.last + 1;
 	reads_add(&r->reads, m, barrier);
 }
@@ -228,7 +230,7 @@ raft_on_append_reply(struct raft *r, const struct message_header *h, struct outb
 		r->supporters = raft_self(r);
 		r->heard_ns = r->me.now_ns;
 	}
-	if (reply->waiting != 0)
+	if (reply->waiting != 0 || raft_has_siblings(r))
 		r->leading.commit_urgent = max_u64(r->leading.commit_urgent, h->seq);
 	round_answered(r, h->sender, reply->round);
 	match_advance(r, h->sender, h->seq, out);
@@ -236,6 +238,26 @@ raft_on_append_reply(struct raft *r, const struct message_header *h, struct outb
 		r->leading.successor = replica_bit(h->sender);
 		raft_send(r, r->leading.successor, (struct draft){.type = RAFT_TIMEOUT_NOW}, out);
 	}
+}
+
+/*
+ * A leader that cannot hear a sibling's leader executes nothing, and its full window stops every
+ * replica. It hands over once that has lasted longer than the sibling's election would.
+ */
+static void
+stall_watch(struct raft *r)
+{
+	enum { STALL_TIMEOUTS = 2 };
+	struct raft_leading *l = &r->leading;
+	if (r->apply.executed != l->executed || r->apply.executed == r->log.committed)
+		l->stalled_ns = 0;
+	else if (l->stalled_ns == 0)
+		l->stalled_ns = r->me.now_ns;
+	else if (r->me.now_ns - l->stalled_ns > STALL_TIMEOUTS * r->timeout_ns + r->jitter_ns) {
+		raft_transfer_leadership(r, r->me.everybody);
+		l->stalled_ns = 0;
+	}
+	l->executed = r->apply.executed;
 }
 
 void
@@ -246,6 +268,8 @@ raft_leader_tick(struct raft *r, struct outbox *out)
 		outbox_note(out, "keeps leading term %lu: nobody has taken over", r->me.view, 0, 0);
 		l->successor = 0;
 	}
+	if (raft_has_siblings(r) && RULE(RAFT_LEADS_STALLED))
+		stall_watch(r);
 	bool all = r->tick % RAFT_RESEND_TICKS == 0 || l->commit_sent < r->log.committed ||
 		   r->reads.confirmed < l->round;
 	replica_set behind = progress_behind(&l->progress, &r->log) | l->successor;

@@ -22,6 +22,8 @@ enum raft_mutant {
 	RAFT_RECOVERS_WITHOUT_COMMIT,		   /* recovery needs no new entry */
 	RAFT_ANY_NONCE,				   /* the answer to an earlier start counts */
 	RAFT_FIRST_TERM_UNSAVED,		   /* replica 0 can forget that it led term 0 */
+	RAFT_READS_PAST_SIBLINGS,		   /* a read ignores the other instances' writes */
+	RAFT_LEADS_STALLED,			   /* a leader stays although it cannot execute */
 };
 
 #endif

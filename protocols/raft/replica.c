@@ -33,13 +33,14 @@ init(void *self, const struct protocol_config *config)
 {
 	struct raft *r = self;
 	struct protocol_config honest = *config;
-	check(config->instances_count == 1);
+	check(config->instances_count == 1 || !config->durable);
 	check(config->checkpoint_interval >= config->window);
 	honest.faults = 0; /* no replica lies, so a quorum is a majority */
 	member_init(&r->me, &honest);
 	layout(r, config);
 	r->requests.logged_count_max = UINT32_MAX;
 	apply_init(&r->apply, &r->me);
+	r->apply.bookmark = raft_has_siblings(r) ? &r->bookmark : NULL;
 	vitals_init(&r->vitals, &r->me, RAFT_PROBE);
 	r->journal = (struct log_journal){.log = &r->log,
 	    .apply = &r->apply,
@@ -48,7 +49,7 @@ init(void *self, const struct protocol_config *config)
 	r->timeout_ns = config->view_timeout_ns;
 	r->recovering = config->restarted && RULE(RAFT_AMNESIA);
 	r->recovery_untold = config->restarted;
-	r->leader = config->restarted ? RAFT_NOBODY : 0;
+	r->leader = config->restarted ? RAFT_NOBODY : bft_primary(config, config->instance, 0);
 	r->role = r->leader == config->self ? RAFT_LEADER : RAFT_FOLLOWER;
 	r->supporters = raft_self(r);
 }
@@ -218,8 +219,11 @@ step(void *self, const struct event *event, struct outbox *out)
 	member_on_event(&r->me, event);
 	if (r->tick_ns == 0 && (event->type == EVENT_MESSAGE || event->type == EVENT_TIMEOUT))
 		begin(r, out);
-	if (event->type == EVENT_TIMEOUT)
+	if (event->type == EVENT_TIMEOUT) {
 		r->me.wall_us = vitals_wall_us(&r->vitals, &r->reads, event, out);
+		if (raft_has_siblings(r))
+			r->leading.needed = max_u64(r->leading.needed, event->frontier);
+	}
 	DISPATCH_EVENT(r, event, out, on_executed, raft_on_state);
 }
 

@@ -45,6 +45,8 @@ struct raft_leading {
 	replica_set
 	    successor; /* during a transfer: mask of the candidates, then of the chosen one */
 	uint64_t transfer_ns; /* when that transfer began */
+	uint64_t executed;    /* at the last tick */
+	uint64_t stalled_ns;  /* since when committed entries have waited in vain; 0: they do not */
 	struct progress progress;
 	uint64_t rounds[BFT_REPLICAS_MAX]; /* the highest that each replica has answered */
 	struct {
@@ -58,7 +60,8 @@ struct raft {
 	uint16_t voted_for;
 	uint16_t leader; /* of this term, or RAFT_NOBODY */
 	enum raft_role role;
-	uint64_t client_view; /* the last known term and its leader, as term * n + leader */
+	uint64_t
+	    client_view; /* the last known term * n, plus what makes bft_primary() its leader */
 	struct log log;
 	struct log_journal journal;
 	struct apply apply;
@@ -86,7 +89,14 @@ struct raft {
 	struct raft_following following;
 	struct raft_leading leading;
 	struct vitals vitals;
+	union apply_bookmark bookmark;
 };
+
+static inline bool
+raft_has_siblings(const struct raft *r)
+{
+	return r->me.config.instances_count > 1;
+}
 
 static inline replica_set
 raft_self(const struct raft *r)
@@ -114,6 +124,8 @@ raft_send(const struct raft *r, replica_set to, struct draft draft, struct outbo
 
 /* Adopts a newer term, and answers a request of an older one. True: the message is current. */
 bool raft_term_check(struct raft *r, const struct message_header *h, struct outbox *out);
+/* The committed log has left this one behind, and has an entry of `term`. */
+void raft_overtaken(struct raft *r, uint64_t term);
 /* The leader of this term is known, and alive. */
 void raft_leader_heard(struct raft *r, uint16_t leader, struct outbox *out);
 void raft_election_timer_reset(struct raft *r);

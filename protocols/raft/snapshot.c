@@ -83,11 +83,29 @@ raft_on_install_snapshot(struct raft *r, const struct message *m, struct outbox 
 	r->counts.snapshots++;
 }
 
+/*
+ * Any instance may have fetched the state, so its bookmark names our last entry in it. Our leader
+ * may then be a deposed one, whose log we acknowledge without having it. That commits nothing: the
+ * majority that elected its successor did so without us, and without its conflicting entries.
+ */
+static struct log_id
+bookmark_adopt(struct raft *r, const struct moved *moved)
+{
+	struct log_id id;
+	memcpy(&id, moved->bookmark, sizeof(id));
+	check(id.seq == moved->seq);
+	if (log_contains(&r->log, id))
+		r->log.committed = max_u64(r->log.committed, id.seq);
+	else
+		raft_overtaken(r, id.term);
+	return id;
+}
+
 /* The state was fetched, or loaded from disk at a start. In that case the journal has its term. */
 void
 raft_on_state(struct raft *r, const struct moved *moved, struct outbox *out)
 {
-	struct log_id id = r->journal.incoming;
+	struct log_id id = raft_has_siblings(r) ? bookmark_adopt(r, moved) : r->journal.incoming;
 	if (id.seq != moved->seq)
 		id = (struct log_id){moved->seq, LOG_TERM_UNKNOWN};
 	if (id.seq > r->log.committed)
@@ -97,6 +115,6 @@ raft_on_state(struct raft *r, const struct moved *moved, struct outbox *out)
 	requests_moved(&r->requests);
 	r->following.match = max_u64(min_u64(r->following.match, r->log.last), r->log.committed);
 	r->following.gap.end = 0;
-	if (r->tick_ns != 0 && r->leader != RAFT_NOBODY)
+	if (r->tick_ns != 0 && r->leader != RAFT_NOBODY && r->role != RAFT_LEADER)
 		raft_follow(r, out);
 }

@@ -98,7 +98,7 @@ accepts_alone_decides(void)
 		ferry.accepts = 1u << i;
 		ferry.flags = ferry.accepts == ACCEPTS_WAIT_ALL ? PROTOCOL_SPECULATIVE : 0;
 		CU_ASSERT_TRUE(resolves(flags[i]));
-		ferry.accepts = ~ferry.accepts;
+		ferry.accepts = ~(ferry.accepts | ACCEPTS_BENCHMARK_INSTANCES);
 		CU_ASSERT_FALSE(resolves(flags[i]));
 		CU_ASSERT_PTR_NOT_NULL(strstr(error.text, "mode ferry"));
 	}

@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The real prover: the common stories, and what only real keys can show. */
+#include <pthread.h>
+
 #include "crypto/multibuffer.h"
 #include "tests/crypto/prover_stories.h"
 
@@ -101,14 +103,32 @@ domains(void)
 static uint32_t shared_jobs;
 static struct crypto_team team;
 
-/* Nothing may depend on the order in which jobs are done. */
+struct half {
+	void (*job)(void *context, uint32_t i);
+	void *context;
+	uint32_t first, end;
+};
+
+static void *
+half_run(void *self)
+{
+	const struct half *h = self;
+	for (uint32_t i = h->end; i > h->first; i--)
+		h->job(h->context, i - 1);
+	return NULL;
+}
+
+/* Nothing may depend on the order of the jobs. Two threads let TSan see what they share. */
 static struct crypto_help
 share_backwards(void *self, void (*job)(void *context, uint32_t i), void *context, uint32_t count)
 {
 	(void)self;
 	shared_jobs += count;
-	for (uint32_t i = count; i-- > 0;)
-		job(context, i);
+	struct half halves[2] = {{job, context, 0, count / 2}, {job, context, count / 2, count}};
+	pthread_t helper;
+	check(pthread_create(&helper, NULL, half_run, &halves[0]) == 0);
+	half_run(&halves[1]);
+	check(pthread_join(helper, NULL) == 0);
 	return (struct crypto_help){.jobs = count, .waited_cycles = 7};
 }
 
@@ -171,6 +191,7 @@ static void
 team_agrees(void)
 {
 	team_agrees_by(CRYPTO_SIGNATURES_LIBRARY, 2, 32);
+	team_agrees_by(CRYPTO_SIGNATURES_LIBRARY, 3, 32); /* the shares hash, too */
 	team_agrees_by(CRYPTO_SIGNATURES_PORTABLE, 2, 16);
 	if (crypto_signatures_run(CRYPTO_SIGNATURES_AVX512))
 		team_agrees_by(CRYPTO_SIGNATURES_AVX512, 2, 4);

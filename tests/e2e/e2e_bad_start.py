@@ -87,6 +87,8 @@ OURS = [
     ("--restart-at", GOOD + ["--restart-at", "0.1"]),
     ("--tentative", GOOD + ["--tentative"]),
     ("--tentative", PBFT + ["--tentative", "--instances", "2"]),
+    ("--instances", ["-m", "raft", "--instances", "2", "--data", "/nonexistent/data"]),
+    ("--pillars", ["-m", "raft", "--pillars", "1"]),
     ("--ordered-reads", PBFT + ["--read-only", "--ordered-reads"]),
     ("--watch-primary", GOOD + ["--watch-primary"]),
     ("--view-timeout", GOOD + ["--view-timeout", "10"]),

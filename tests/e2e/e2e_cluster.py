@@ -394,6 +394,29 @@ def pillars_linearizable(folder):
     linearizable(path)
 
 
+def lcores_alone_give_instances(folder):
+    """A restarted replica's instances resume from their bookmarks in the state that one fetches."""
+    for mode, last in ("raft", 11), ("mysticeti", 14):
+        path = os.path.join(folder, mode)
+        result = run(["-m", mode, "-t", "16", "--adaptive", "--request-auth", "none",
+                      "--view-timeout", str(stretched(VIEW_TIMEOUT_MS)), "--kill-leader-at", "0.3",
+                      "--restart-at", "1.2", "--checkpoint-interval", "16", "-w", "ycsb-a",
+                      "--records", "200", "--rate", "1000", "--history", path],
+                     NO_HUGE + ["--lcores", f"(0-{last})@({cpus(2)})"], seconds=2.5)
+        need(result["instances"] == 2, f"{mode}: {result['instances']} instances")
+        need(len(result["node_costs"][1]["parts_us_per_op"]) == 3, f"{mode}: not two pillars")
+        need(result["crash"]["operations_lost"] == 0, f"{mode}: {result['crash']}")
+        enough(result["crash"]["caught_up"], f"{mode}: {result['crash']}")
+        linearizable(path)
+
+
+def helpers_hash(folder):
+    """With more than one helper, each hashes the requests that it verifies."""
+    result = run(["-m", "minbft-simulated", "-t", "200", "--adaptive", "--helpers", "3"],
+                 NO_HUGE + ["--lcores", f"(0-3)@({cpus(2)})"], seconds=1)
+    need(not any(node.get("drop_unproven") for node in result["nodes"]), "signatures fail")
+
+
 def json_fields(folder):
     result = run(["-m", "unreplicated-signed", "-t", "7"])
     missing = [field for field in FIELDS if field not in result]
@@ -614,4 +637,5 @@ if __name__ == "__main__":
                   options_of_replication, fields_linearizable, killed_leader, restarted_leader,
                   killed_leader_linearizable, pillars_linearizable, reads_linearizable, json_fields,
                   hgrm, interrupted, interrupted_twice, telemetry, traced, memory_is_constant,
-                  costs_per_operation, large_batches_on_disk, small_batches_take_little_memory])
+                  costs_per_operation, large_batches_on_disk, small_batches_take_little_memory,
+                  lcores_alone_give_instances, helpers_hash])

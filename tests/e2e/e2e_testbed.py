@@ -278,10 +278,19 @@ def cores_alone_scale_a_replica(rig: Rig) -> None:
     assert many["instances"] == 14 and many["throughput"] > 2 * one["throughput"]
     assert rig.result(f"{words} 15 --pillars 0", BUILT_IN)["instances"] == 1
     # Idle instances cost a lone client some rounds, but no timer.
-    for mode in "hotstuff", "hotstuff2":
+    for mode in "hotstuff", "hotstuff2", "raft", "mysticeti":
         words = f"-m {mode} --adaptive -t 1 --warm 0.02 -d 0.02 --node-cores"
         one, many = (rig.result(f"{words} {cores}", BUILT_IN) for cores in (1, 5))
         assert many["p50_us"] < 4 * one["p50_us"]
+
+
+def fifteen_cores_triple_the_throughput(rig: Rig) -> None:
+    for mode in "raft", "mysticeti --request-auth none", "minbft-simulated":
+        words = f"-m {mode} --adaptive -t 6400 --client-nodes 16 --node-cores"
+        one, many = (rig.result(f"{words} {cores}", BUILT_IN)["throughput"] for cores in (1, 15))
+        assert many > 3 * one, (mode, one, many)
+    for words in "--network rack", "-f 3":
+        assert rig.result(f"-m mysticeti -t 1 --node-cores 15 {words}", BUILT_IN)["instances"] == 1
 
 
 def a_trusted_counter_takes_virtual_time(rig: Rig) -> None:
@@ -482,6 +491,7 @@ if __name__ == "__main__":
                   nodes_have_cores_of_their_own_unless_they_share_one,
                   a_log_is_charged_by_slot_and_by_byte, nodes_on_one_core_evict_each_others_state,
                   helpers_share_signatures_and_pillars_share_ordering, cores_alone_scale_a_replica,
+                  fifteen_cores_triple_the_throughput,
                   a_trusted_counter_takes_virtual_time, an_open_loop_keeps_its_rate,
                   every_mode_runs_at_its_largest_size, thousands_of_clients_get_checked_answers,
                   the_seed_determines_the_result, a_crashed_leader_is_replaced_and_returns,

@@ -105,11 +105,26 @@ def unequal_replicas(folder):
 
 
 def one_instance(folder):
-    """The sample cluster file also suits a mode without instances."""
+    """The sample cluster file also suits a mode whose instances it does not choose."""
     with Imitation(folder, "mlx5", {1: "no-rules"}) as lab:
         lab.serve("raft", 4)
-        need("no work on lcores 1-3: raft orders on one lcore" in lab.log(0), "the layout")
+        need("no work on lcores 1-3: write 'instances 3'" in lab.log(0), "the layout")
         need("kernel keeps" in lab.log(0) and "kernel's traffic" in lab.log(1), "isolation")
+        lab.kill_leader()
+        lab.finish()
+
+
+def benchmark_instances(folder, mode):
+    """These modes have instances only if the cluster file counts them."""
+    class Counted(Imitation):
+        def describe(self, lcores):
+            super().describe(lcores)
+            self.file.write_text(self.file.read_text().replace("lcores 3", "instances 2"))
+
+    with Counted(folder, "mlx5") as lab:
+        lab.serve(mode, 3)
+        need("2 instances; execution on lcore 0, ordering on lcores 1-2" in lab.log(0), "layout")
+        lab.need_steering()
         lab.kill_leader()
         lab.finish()
 
@@ -191,10 +206,11 @@ def doctor(folder, profile, fault, said):
 if __name__ == "__main__":
     stories.main(
         [driver, small_bursts, fifteen_lcores, unequal_replicas, one_instance, layouts, refusals,
-         silence, doctor, transfer_with_pillars, reset, client_nodes],
+         silence, doctor, transfer_with_pillars, reset, client_nodes, benchmark_instances],
         cases=[*(f"driver,{name}" for name in PROFILES), "small_bursts",
                "fifteen_lcores,unreplicated", "fifteen_lcores,pbft", "unequal_replicas",
                "one_instance", "layouts", "refusals", "silence", "doctor,iavf,,reaches replica",
                "doctor,ena,,does not reach replica", "doctor,ena,narrow,frames are lost",
                "doctor,ena,deaf,nothing was received", "transfer_with_pillars", "reset",
-               "client_nodes,ena,4", "client_nodes,mlx5,15"])
+               "client_nodes,ena,4", "client_nodes,mlx5,15", "benchmark_instances,raft",
+               "benchmark_instances,mysticeti"])

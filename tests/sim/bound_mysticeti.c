@@ -51,7 +51,7 @@ accepted_judge(struct sim_node *node, const struct dag_block *b)
 			continue;
 		if (!peer->up)
 			return;
-		const struct mysticeti *r = node_machine(peer, 0);
+		const struct mysticeti *r = node_machine(peer, b->message->instance);
 		const struct dag_block *held = dag_find(&r->dag, ref);
 		if (dag_is_obsolete(&r->dag, ref) ||
 		    (held != NULL && dag_is_claimed(&r->dag, held)))
@@ -93,9 +93,10 @@ mark_since(struct sim_node *node, enum mark mark, uint64_t value, uint64_t now)
 
 /* Raises a high-water mark, which outlasts restarts. Returns its value before. */
 static uint64_t
-mark_raise(struct sim *sim, enum mark mark, uint16_t replica, uint64_t value)
+mark_raise(struct sim *sim, const struct dag *d, enum mark mark, uint16_t replica, uint64_t value)
 {
-	uint64_t *word = mark_at(sim, mark, replica);
+	uint64_t *word = votes_word(
+	    &sim->oracle.votes, about(d->me->config.instance, ABOUT_MARK, replica, mark));
 	uint64_t before = *word;
 	*word = max_u64(before, value);
 	return before;
@@ -103,11 +104,12 @@ mark_raise(struct sim *sim, enum mark mark, uint16_t replica, uint64_t value)
 
 /* NULL unless the replica's state shows all that it has said about the block. */
 static const struct dag *
-dag_of_witness(struct sim_node *node, struct dag_ref ref)
+dag_of_witness(struct sim_node *node, const struct dag_block *b)
 {
+	struct dag_ref ref = dag_ref_of(b->message);
 	if (!node->correct || !node->up || node->damaged_ever)
 		return NULL;
-	const struct mysticeti *r = node_machine(node, 0);
+	const struct mysticeti *r = node_machine(node, b->message->instance);
 	bool forgot = r->me.config.restarted || r->restart.recovering || r->restart.floor != 0;
 	return forgot || !r->begun || dag_is_obsolete(&r->dag, ref) ? NULL : &r->dag;
 }
@@ -120,22 +122,23 @@ contested_judge(struct sim_node *node, const struct dag_block *b)
 	if (b->round == 0)
 		return;
 	struct dag_ref ref = dag_ref_of(b->message);
-	const struct dag *own = dag_of_witness(node, ref);
+	const struct dag *own = dag_of_witness(node, b);
 	if (own == NULL)
 		return;
 	const char *flaw = NULL;
 	uint32_t ready = 0;
 	for (uint16_t i = 0; i < own->n; i++) {
-		const struct dag *d = dag_of_witness(&sim->nodes[i], ref);
+		const struct dag *d = dag_of_witness(&sim->nodes[i], b);
 		const struct dag_block *held = d != NULL ? dag_find(d, ref) : NULL;
 		ready += d == NULL || (held != NULL && held->level >= MYSTICETI_READY);
 		if (held != NULL && held->claimant == i && set_has(b->claims, i) &&
-		    b->batch_size > 0 && held->slot > mark_raise(sim, MARK_SLOT, node->index, 0))
+		    b->batch_size > 0 &&
+		    held->slot > mark_raise(sim, own, MARK_SLOT, node->index, 0))
 			flaw = "counts as claimed before the commits that made room for it";
 	}
 	if (b->accepted && b->claimant != node->identity && ready < own->me->quorum)
 		flaw = "is accepted, but no quorum is ready";
-	const struct mysticeti *r = node_machine(node, 0);
+	const struct mysticeti *r = node_machine(node, b->message->instance);
 	if (b->polled && b->level < MYSTICETI_READY &&
 	    set_count(b->readies) > sim->options.faults && !r->may_accept &&
 	    !r->checkpoints.moving && own->stuck > 0)
@@ -208,10 +211,11 @@ commits_judge(struct sim_node *node, const struct mysticeti *r)
 {
 	struct sim *sim = node->sim;
 	const struct cursor *c = &r->order.cursor;
-	uint64_t judged = mark_raise(sim, MARK_SLOT, node->index, c->slot);
+	uint64_t judged = mark_raise(sim, &r->dag, MARK_SLOT, node->index, c->slot);
 	if (c->slot <= judged)
 		return;
-	if (!votes_add(&sim->oracle.votes, about(0, ABOUT_COMMITTED, 0, c->slot),
+	if (!votes_add(&sim->oracle.votes,
+		about(r->me.config.instance, ABOUT_COMMITTED, 0, c->slot),
 		with_seq(packet_hash(c->depths, r->dag.n), r->order.end)))
 		sim_fail(sim, "agreement: replica %u has settled other blocks by slot %" PRIu64,
 		    node->index, c->slot);
@@ -231,7 +235,7 @@ progress_judge(struct sim_node *node, const struct mysticeti *r)
 {
 	struct sim *sim = node->sim;
 	/* An undecided leader may need a certificate by each correct replica. */
-	uint64_t slot = mark_raise(sim, MARK_SLOT, node->index, 0);
+	uint64_t slot = mark_raise(sim, &r->dag, MARK_SLOT, node->index, 0);
 	struct dag_ref previous = {r->own.round - 1, node->identity, NULL};
 	if (r->figures.proposals > 1 &&
 	    previous.round >= slot / mysticeti_leaders(&r->me.config) + WAVE - 1 &&
@@ -239,8 +243,9 @@ progress_judge(struct sim_node *node, const struct mysticeti *r)
 		sim_fail(sim, "rounds: replica %u omits round %" PRIu64 ", which a leader may need",
 		    node->index, previous.round);
 	/* It will prune up to the state that it fetches, so all must be able to fetch that one. */
-	(void)mark_raise(sim, MARK_STABLE, 0, r->checkpoints.stable_seen.seq);
-	if (sim->options.faults > 1 && r->checkpoints.fetching > mark_raise(sim, MARK_STABLE, 0, 0))
+	(void)mark_raise(sim, &r->dag, MARK_STABLE, 0, r->checkpoints.stable_seen.seq);
+	if (sim->options.faults > 1 &&
+	    r->checkpoints.fetching > mark_raise(sim, &r->dag, MARK_STABLE, 0, 0))
 		sim_fail(sim,
 		    "totality: replica %u fetches state %" PRIu64 ", which is stable nowhere",
 		    node->index, r->checkpoints.fetching);
@@ -277,12 +282,13 @@ pace_judge(struct sim_node *node, const struct mysticeti *r)
 		    "rounds: replica %u waits, though a correct peer has signed round %" PRIu64,
 		    node->index, r->own.next);
 	/* A draft is held to the votes that were here after the burst before. */
-	uint64_t *word =
-	    votes_word(&sim->oracle.votes, about(0, ABOUT_MARK, node->index, MARK_PLANNED));
+	uint64_t *word = votes_word(&sim->oracle.votes,
+	    about(r->me.config.instance, ABOUT_MARK, node->index, MARK_PLANNED));
 	bool drafted = *word == r->own.round && r->own.draft_size != 0 &&
 		       r->own.round > committed_round(r) + 1;
 	*word = r->own.draft_size == 0 && r->own.round >= 2 ? r->own.round + 1 : 0;
-	word = votes_word(&sim->oracle.votes, about(0, ABOUT_MARK, node->index, MARK_VOTERS));
+	word = votes_word(
+	    &sim->oracle.votes, about(r->me.config.instance, ABOUT_MARK, node->index, MARK_VOTERS));
 	if (drafted && (*word & ~voters_of(d, r->own.round - 1, r->own.draft)) != 0)
 		sim_fail(sim,
 		    "rounds: replica %u leaves out a vote in round %" PRIu64
@@ -341,13 +347,13 @@ timely_ns(struct sim_node *node, const struct mysticeti *r)
 		if ((f->from & correct_of(sim)) == 0)
 			continue;
 		if (f->kind == FAULT_SLOW && f->amount <= ticks_ns(sim, 1))
-			(void)mark_raise(sim, MARK_SLOW, 0, f->amount);
+			(void)mark_raise(sim, &r->dag, MARK_SLOW, 0, f->amount);
 		else if (f->kind == FAULT_CLOG && f->end_ns != FAULT_NEVER)
 			until_ns = max_u64(until_ns, f->end_ns);
 		else
 			until_ns = max_u64(until_ns, sim->now_ns + (delays ? 2 * f->amount : 0));
 	}
-	if (sim->now_ns <= max_u64(until_ns, mark_raise(sim, MARK_FAULTY, 0, until_ns))) {
+	if (sim->now_ns <= max_u64(until_ns, mark_raise(sim, &r->dag, MARK_FAULTY, 0, until_ns))) {
 		*mark_at(sim, MARK_LOSSY, node->index) = r->own.round;
 		*mark_at(sim, MARK_TIMELY, 0) = 0;
 		return FAULT_NEVER;
@@ -395,7 +401,8 @@ spread_judge(struct sim_node *node, const struct mysticeti *r)
 	struct sim *sim = node->sim;
 	uint64_t from_ns = timely_ns(node, r);
 	uint64_t look = 2 * sim->now_ns / ticks_ns(sim, 1);
-	if (sim->now_ns < from_ns || mark_raise(sim, MARK_LOOKED, node->index, look) == look)
+	if (sim->now_ns < from_ns ||
+	    mark_raise(sim, &r->dag, MARK_LOOKED, node->index, look) == look)
 		return;
 	uint64_t slot = UINT64_MAX;
 	uint64_t executed = UINT64_MAX;
@@ -499,15 +506,18 @@ lemmas_judge(struct sim_node *node, const struct mysticeti *r)
 	commits_judge(node, r);
 	progress_judge(node, r);
 	pace_judge(node, r);
+	if (d->pending_count > 0)
+		contested_judge(node, d->pending[word % d->pending_count]);
+	for (uint32_t i = 0; i < min_u32(BLOCKS_PER_BURST, d->blocks_count); i++)
+		contested_judge(node, &d->blocks[(word + i) % d->blocks_count]);
+	/* The remaining marks are not kept per instance. */
+	if (r->me.config.instances_count > 1)
+		return;
 	spread_judge(node, r);
 	wait_judge(node, r);
 	claimant_judge(node, r);
-	if (d->pending_count > 0) {
-		contested_judge(node, d->pending[word % d->pending_count]);
+	if (d->pending_count > 0)
 		twin_judge(node, r, d->pending[word % d->pending_count]);
-	}
-	for (uint32_t i = 0; i < min_u32(BLOCKS_PER_BURST, d->blocks_count); i++)
-		contested_judge(node, &d->blocks[(word + i) % d->blocks_count]);
 }
 
 void

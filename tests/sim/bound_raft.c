@@ -29,9 +29,10 @@ entry_judge(struct oracle *o, const struct message *m)
 
 /* 1 + the highest index in a replica's messages of this type and term; 0: it has sent none. */
 static uint64_t *
-said(struct oracle *o, uint8_t type, uint16_t node, uint64_t term)
+said(struct oracle *o, const struct raft *r, uint8_t type, uint16_t node, uint64_t term)
 {
-	return votes_word(&o->votes, with_seq(about(0, ABOUT_JUSTIFIED, node, term), type));
+	return votes_word(
+	    &o->votes, with_seq(about(r->me.config.instance, ABOUT_JUSTIFIED, node, term), type));
 }
 
 /* No minority can end a term, unless its leader hands it over (9.6). */
@@ -40,9 +41,9 @@ candidacy_judge(struct oracle *o, const struct raft *r, const struct message_hea
 {
 	uint32_t count = 0;
 	for (uint16_t i = 0; i < o->sim->replicas_count; i++) {
-		if (*said(o, RAFT_TIMEOUT_NOW, i, h->view - 1) != 0)
+		if (*said(o, r, RAFT_TIMEOUT_NOW, i, h->view - 1) != 0)
 			return;
-		count += i == h->sender || *said(o, RAFT_PRE_VOTE_REPLY, i, h->view - 1) != 0;
+		count += i == h->sender || *said(o, r, RAFT_PRE_VOTE_REPLY, i, h->view - 1) != 0;
 	}
 	if (count < r->me.quorum)
 		sim_fail(o->sim,
@@ -58,7 +59,7 @@ bound_raft(struct oracle *o, uint16_t node, const struct message *m)
 	if (!o->sim->config->search || sender->sim->replicas_count == 1)
 		return;
 	const struct raft *r = node_machine(sender, h->instance);
-	uint64_t *highest = said(o, h->type, node, h->view);
+	uint64_t *highest = said(o, r, h->type, node, h->view);
 	*highest = max_u64(*highest, h->seq + 1);
 	if (h->type == RAFT_REQUEST_VOTE)
 		candidacy_judge(o, r, h);
@@ -81,14 +82,14 @@ leader_judge(struct sim_node *node, const struct raft *r, bool opened)
 {
 	struct oracle *o = &node->sim->oracle;
 	if (opened && !node->damaged_ever &&
-	    (*said(o, RAFT_HEARTBEAT, node->index, r->me.view) != 0 ||
-		*said(o, RAFT_APPEND_ENTRIES, node->index, r->me.view) != 0))
+	    (*said(o, r, RAFT_HEARTBEAT, node->index, r->me.view) != 0 ||
+		*said(o, r, RAFT_APPEND_ENTRIES, node->index, r->me.view) != 0))
 		sim_fail(o->sim, "election safety: replica %u leads term %" PRIu64 " again",
 		    node->index, r->me.view);
 	for (uint16_t i = 0; i < o->sim->replicas_count; i++) {
 		uint64_t match = r->leading.progress.match[i];
 		if (match != 0 && (i != node->index || node->disk != NULL) &&
-		    match >= *said(o, RAFT_APPEND_REPLY, i, r->me.view))
+		    match >= *said(o, r, RAFT_APPEND_REPLY, i, r->me.view))
 			sim_fail(o->sim,
 			    "quorum: replica %u has not acknowledged %" PRIu64 " in term %" PRIu64,
 			    i, match, r->me.view);
@@ -100,8 +101,8 @@ static void
 commit_judge(struct sim_node *node, const struct raft *r)
 {
 	if (r->log.committed < r->leading.noop_index &&
-	    !votes_add(
-		&node->sim->oracle.votes, about(0, ABOUT_VIEW, 0, r->me.view), r->log.committed))
+	    !votes_add(&node->sim->oracle.votes,
+		about(r->me.config.instance, ABOUT_VIEW, 0, r->me.view), r->log.committed))
 		sim_fail(node->sim,
 		    "leader completeness: replica %u commits entry %" PRIu64 " of an earlier term",
 		    node->index, r->log.committed);
@@ -112,8 +113,9 @@ static void
 recovery_judge(struct sim_node *node, const struct raft *r, bool opened)
 {
 	struct sim *sim = node->sim;
-	uint64_t next = state_logs_committed(sim, 0) + 1;
-	uint64_t *needed = votes_word(&sim->oracle.votes, about(0, ABOUT_BEGUN, node->index, 0));
+	uint64_t next = state_logs_committed(sim, r->me.config.instance) + 1;
+	uint64_t *needed = votes_word(
+	    &sim->oracle.votes, about(r->me.config.instance, ABOUT_BEGUN, node->index, 0));
 	if (opened)
 		*needed = r->recovering ? next : 0;
 	if (r->recovering)

@@ -246,6 +246,10 @@ foreach run : [
   ['pbft', '7', []],
   ['vr', '1', ['--pillars', '1']],
   ['vr', '3', []],
+  ['raft', '2', ['--faults', 'swarm']],
+  ['raft', '3', []],
+  ['mysticeti', '2', ['--faults', 'swarm-lies']],
+  ['mysticeti', '3', ['-f', '1']],
   ['hotstuff', '1', ['--pillars', '1']],
   ['hotstuff2', '1', ['--pillars', '1']],
   ['unreplicated', '4', []],
@@ -257,6 +261,15 @@ foreach run : [
   test('sim_pillars_@0@_@1@'.format(run[0], run[1]), sim_here,
     args: ['-m', run[0], '--instances', run[1], '--seeds', pillar_seeds, '--quiet', run[2]],
     suite: ['sim', 'simulated'], timeout: 900, env: untouched)
+endforeach
+
+foreach rule, run : get_option('b_sanitize') != 'none' ? {} : {
+  'RAFT_READS_PAST_SIBLINGS': ['linearizability: ', '-m', 'raft', '--read-only'],
+  'MYSTICETI_SIBLINGS_UNCALLED': ['service: ', '-m', 'mysticeti', '--faults', 'swarm'],
+}
+  test('sim_' + rule.to_lower(), find_program('caught.sh'),
+    args: [sim_mutants, rule, run, '--instances', '3', '--seeds', '1000'],
+    suite: ['sim', 'simulated', 'long'], timeout: 300, env: untouched)
 endforeach
 
 # Zyzzyva's rules for its disk, each broken; and MinBFT's, and VR's.

@@ -38,7 +38,8 @@ options_draw(struct sim_config *c, struct random *r)
 	if (!options_given(o, OPTION_RETRY))
 		o->retry_ns = o->view_timeout_ns / 5; /* as with the defaults */
 	o->given |= (option_mask)1 << OPTION_RETRY;
-	if (PICK(r, 0, 1, 1) && o->mode->durable)
+	if (PICK(r, 0, 1, 1) && o->mode->durable &&
+	    (o->instances == 1 || (c->protocol.protocol->accepts & ACCEPTS_INSTANCES) != 0))
 		o->data = "disk";
 	if (c->workload == SIM_STORE)
 		o->app_memory_mib = 1;

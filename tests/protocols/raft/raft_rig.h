@@ -21,7 +21,13 @@
 
 enum { WINDOW = 4, INTERVAL = 8, GROUP = 4, WAIT_TIMEOUTS = 20, TERMS_MAX = 64 };
 
-enum script_flags { DISKS = 1 << 0, READS = 1 << 1, FIVE = 1 << 2 };
+enum script_flags {
+	DISKS = 1 << 0,
+	READS = 1 << 1,
+	FIVE = 1 << 2,
+	SIBLING = 1 << 3,
+	PILLARS = 1 << 4
+};
 
 static struct play {
 	void (*script)(void);
@@ -30,6 +36,7 @@ static struct play {
 	uint64_t candidates;			     /* replicas whose PRE-VOTE passes */
 	uint64_t index_max;			     /* later entries are lost */
 	uint64_t late_ns;			     /* delays the next message of `late_type` */
+	uint64_t hermits;			     /* replicas whose instance 0 hears no peer */
 	uint8_t late_type;
 	uint64_t leaders[TERMS_MAX]; /* masks, by term */
 } play;
@@ -199,8 +206,10 @@ on_message(void *self, struct sim *sim, struct sim_passage *passage)
 {
 	const struct message_header *h = (const void *)passage->packet->data;
 	(void)self;
-	(void)sim;
 	if ((play.lost[passage->from][passage->to] & ONLY(h->type)) != 0)
+		return false;
+	if (h->instance == 0 && passage->from < sim->replicas_count &&
+	    (play.hermits & R(passage->to)) != 0)
 		return false;
 	if (h->type == RAFT_PRE_VOTE)
 		return (play.candidates & R(passage->from)) != 0;
@@ -241,6 +250,7 @@ drive(struct sim *sim)
 	play.script();
 	join(ANYONE, ANYONE);
 	play.candidates = ANYONE;
+	play.hermits = 0;
 	play.index_max = UINT64_MAX;
 	sim->around.horizon_ns = sim->now_ns;
 	sim->operations += 2ull * INTERVAL;
@@ -266,6 +276,8 @@ script_run(void (*script)(void), uint32_t flags, uint64_t seed, struct sim_repor
 	struct sim_config config;
 	check(sim_config_make(&config, "raft", (flags & FIVE) != 0 ? 2 : 1));
 	config.options.clients = 2 * GROUP;
+	config.options.instances = (flags & SIBLING) != 0 ? 2 : 1;
+	config.options.pillars = (flags & PILLARS) != 0 ? 2 : 0;
 	config.options.batch = 1;
 	config.options.window = WINDOW;
 	config.options.app_memory_mib = 1;

@@ -447,6 +447,39 @@ deaf_leader_after_restart(void)
 	EXPECT(play.sim->oracle.answered > answered);
 }
 
+/* ---- Two instances ------------------------------------------------------------------------- */
+
+/* Each leader keeps its majority, but lacks the other's entries. */
+static void
+leaders_are_apart(void)
+{
+	warm_up();
+	play.candidates = ANYONE;
+	cut(R(0), R(1));
+	serve(0, 4ULL * WINDOW);
+}
+
+/* A deposed leader with entries of its own learns of its successor's only from the state. */
+static void
+sibling_fetches_the_state(void)
+{
+	warm_up();
+	cut(R(0), R(1) | R(2));
+	cut(clients(0), R(1) | R(2));
+	ask(0, GROUP);
+	elapse(MS);
+	EXPECT(raft(0)->log.last > raft(0)->log.committed);
+	uint32_t frozen = freeze(R(0));
+	elect(2);
+	serve(1, 5ULL * INTERVAL);
+	play.hermits = R(0);
+	join(R(0), R(1) | R(2));
+	end(frozen);
+	AWAIT(raft(0)->apply.executed > 4ULL * INTERVAL);
+	EXPECT(raft(0)->role == RAFT_FOLLOWER && raft(0)->log.last == raft(0)->apply.executed);
+	EXPECT(raft(0)->log.last_term == raft(2)->me.view && raft(0)->me.view == raft(2)->me.view);
+}
+
 /* ---- The table ----------------------------------------------------------------------------- */
 
 struct row {
@@ -486,6 +519,9 @@ static const struct row rows[] = {
     {NAMED(recovery_with_slow_disk), DISKS, BFT_RIGHT, NULL},
     {NAMED(recovery_with_slow_link), 0, BFT_RIGHT, NULL},
     {NAMED(late_recovery_reply), 0, RAFT_ANY_NONCE, "expected"},
+    {NAMED(leaders_are_apart), SIBLING, RAFT_LEADS_STALLED, "awaited: play.sim->oracle"},
+    {NAMED(sibling_fetches_the_state), SIBLING, BFT_RIGHT, NULL},
+    {NAMED(sibling_fetches_the_state), SIBLING | PILLARS, BFT_RIGHT, NULL},
 };
 
 static void
@@ -541,7 +577,7 @@ scenarios(void)
 static void
 unsupported_options_are_refused(void)
 {
-	char *const options[] = {"--instances=2"};
+	char *const options[] = {"--pillars=1"};
 	for (size_t i = 0; i < sizeof(options) / sizeof(options[0]); i++) {
 		struct sim_config config = {0};
 		struct config_error error;

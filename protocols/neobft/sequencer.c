@@ -237,7 +237,7 @@ static void
 batch_open(struct sequencer *s, const struct message *m, uint32_t room)
 {
 	uint32_t least = BATCH_TIME_SIZE + batch_padded(m->header->size);
-	uint32_t most = smaller(room, s->limits.batch_size_max);
+	uint32_t most = smaller(smaller(room, s->limits.batch_size_max), (int64_t)s->ring_size / 4);
 	uint32_t capacity = s->limits.batch_count_max > 1 && most > least ? most : least;
 	s->open_timed = (m->header->view & REQUEST_TIMED) != 0;
 	s->open = (struct batch){.data = ring_reserve(s, capacity), .capacity = capacity};

@@ -707,7 +707,8 @@ requests_spread(struct requests *q, struct outbox *out)
 {
 	uint64_t timeout_ns = q->me->config.view_timeout_ns;
 	replica_set others = member_others(q->me);
-	if (!q->repeated || q->pool.first == 0 || others == 0 ||
+	bool wanted = q->repeated || q->spread_ns <= q->head_ns;
+	if (!wanted || q->pool.first == 0 || others == 0 ||
 	    q->me->now_ns - q->head_ns <= timeout_ns ||
 	    q->me->now_ns - q->spread_ns < timeout_ns / 2 || !RULE(BFT_UNREMINDED))
 		return false;

@@ -421,8 +421,8 @@ void requests_remind(struct requests *q, replica_set orderer, struct outbox *out
 
 /*
  * Once a tick, before requests_remind(): relays a request that has waited for a view timeout to all
- * other replicas, twice per timeout while requests are retransmitted. Its client may reach only
- * this one, which cannot replace a leader alone. True: it was sent.
+ * other replicas, and again twice per timeout while requests are retransmitted. Its client may
+ * reach only this one, which cannot replace a leader alone. True: it was sent.
  */
 bool requests_spread(struct requests *q, struct outbox *out);
 

@@ -586,7 +586,27 @@ small_requests_all_find_room(void)
 	free(bytes);
 }
 
+/* A client's next retry may be many timeouts away. One that has gone is not relayed for ever. */
+static void
+each_arrival_is_spread_once(void)
+{
+	const struct message_header h = {
+	    .size = sizeof(h), .sender = CLIENT, .seq = 1, .proof = PROOF_VECTOR};
+	const struct message m = {.header = &h, .body = (const void *)&h};
+	open_replica(1);
+	for (uint32_t i = 0; i < 6; i++) {
+		rig.me.now_ns += 2ull * TIMEOUT_NS;
+		out_clear();
+		if (i % 3 == 0)
+			requests_take(&rig.requests, &m, 0, &rig.out);
+		else
+			CU_ASSERT_EQUAL(requests_spread(&rig.requests, &rig.out), i % 3 == 1);
+	}
+	close_replica();
+}
+
 static const struct unit_story stories[] = {
+    {"each arrival is spread once", each_arrival_is_spread_once},
     {"the time is written and judged", time_is_written_and_judged},
     {"a leader is reminded of the oldest", leader_is_reminded},
     {"clients are divided among instances", clients_are_divided},

@@ -103,7 +103,10 @@ attack_draw(struct sim_config *config, struct random *r)
 	config->search = false;
 	config->preset = PRESET_ATTACKS;
 	config->operations = 0;
-	if (config->seed / STRATEGIES_COUNT % 2 == 0 && config->options.mode->durable)
+	bool durable = config->options.mode->durable &&
+		       (config->options.instances <= 1 ||
+			   (config->protocol.protocol->accepts & ACCEPTS_INSTANCES) != 0);
+	if (config->seed / STRATEGIES_COUNT % 2 == 0 && durable)
 		config->options.data = "disk";
 	config->seed += STRATEGIES_COUNT * random_below(r, SEARCH_SEEDS_APART);
 	return config;

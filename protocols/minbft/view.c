@@ -280,8 +280,12 @@ members_choose(struct minbft *r)
 	replica_set self = replica_bit(r->me.config.self);
 	replica_set members = members_up_to(r, &r->streams[r->me.config.self].at, self);
 	uint32_t turn = turn_of_candidates(r);
-	for (uint32_t i = 0; i < n && quorum_count(members) < r->me.quorum; i++) {
+	for (uint32_t i = 0; i < 2 * n && quorum_count(members) < r->me.quorum; i++) {
 		uint32_t who = (turn + i) % n;
+		/* After an outage a turn is long, so unreachable candidates wait for a second pass.
+		 */
+		if (i < n && !minbft_is_recent(r, r->peers[who].linked_ns))
+			continue;
 		const struct track *t = &r->streams[who].at;
 		replica_set chosen =
 		    has_left(r, t) ? members_up_to(r, t, self | replica_bit(who)) : 0;

@@ -41,6 +41,55 @@ three_logs_differ(void)
 	scenario_tell(&story);
 }
 
+static bool
+both_are_candidates(struct sim *sim)
+{
+	const struct minbft *r = node_machine(&sim->nodes[0], 0);
+	return r->streams[1].at.change == 3 && r->streams[2].at.change == 3;
+}
+
+/* As after a long outage. */
+static bool
+turn_lasts(struct sim *sim)
+{
+	struct minbft *r = node_shard(&sim->nodes[0])->machines[0];
+	r->full_ns = r->me.now_ns - (1ULL << 40);
+	return r->said.view == 3;
+}
+
+static void
+dead_candidate_is_passed_over(void)
+{
+	for (uint32_t dead = 1; dead <= 2; dead++)
+		scenario_tell(&(struct scenario){
+		    .id = "dead rival",
+		    .story = "the only holder of a log crashes while it is its turn",
+		    .mode = MINBFT,
+		    .batch = 1,
+		    .lost = R(dead),
+		    .answered_ns = 1000 * MS,
+		    .rules =
+			{
+			    {.type = MINBFT_VIEW_CHANGE, VIEW(3), .act = SCENARIO_COUNT},
+			    {.when = both_are_candidates,
+				.act = SCENARIO_FAULT,
+				.lasting = true,
+				.fault = {.kind = FAULT_CRASH, .from = R(dead)}},
+			    {.type = MINBFT_PREPARE, .until = 2, .act = SCENARIO_DROP},
+			    {.type = MINBFT_BODY, .until = 2, .act = SCENARIO_DROP},
+			    {.type = MINBFT_NEW_VIEW,
+				.to = R(0) | R(1),
+				.until = 1,
+				.act = SCENARIO_DROP},
+			    {.type = MINBFT_LOG,
+				.to = R(0) | R(1),
+				.until = 1,
+				.act = SCENARIO_DROP},
+			    {.after = 2, .when = turn_lasts},
+			},
+		});
+}
+
 /* A replica reads its own message within a burst or two, too soon for a rule to intervene. */
 static bool
 new_view_is_imagined(struct sim *sim)
@@ -71,6 +120,7 @@ rival_arrives_with_the_new_view(void)
 
 static const struct unit_story stories[] = {
     STORY(three_logs_differ),
+    STORY(dead_candidate_is_passed_over),
     STORY(rival_arrives_with_the_new_view),
 };
 

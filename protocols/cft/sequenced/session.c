@@ -137,6 +137,7 @@ sequenced_on_request(struct vr *r, const struct message *m, struct outbox *out)
 {
 	if ((m->header->view & CFT_DETOUR) != 0)
 		sequenced_of(r)->detour_ns = r->me.now_ns;
+	r->request_ns = r->me.now_ns;
 	requests_take(&r->requests, m, vr_orderer(r), out);
 }
 

@@ -309,9 +309,14 @@ remind(struct vr *r, struct outbox *out)
 {
 	if (RULE(VR_WAITS_ALONE) && requests_spread(&r->requests, out))
 		return;
-	/* A sequencer numbers every copy, and a replica that hears nothing would never stop. */
-	bool sequenced =
-	    r->hooks.sequencer != NULL && r->tick % VR_REMIND_TICKS == 0 && r->wanted <= r->me.view;
+	/*
+	 * A sequencer numbers every copy. A replica that hears nothing would never stop, nor would
+	 * one that alone finds a request authentic, and takes it back from each no-op.
+	 */
+	enum { WANTED_TIMEOUTS = 16 };
+	bool wanted = r->me.now_ns - r->request_ns < WANTED_TIMEOUTS * r->me.config.view_timeout_ns;
+	bool sequenced = wanted && r->hooks.sequencer != NULL && r->tick % VR_REMIND_TICKS == 0 &&
+			 r->wanted <= r->me.view;
 	if (r->active)
 		requests_remind(
 		    &r->requests, sequenced ? r->hooks.sequencer(r) : vr_orderer(r), out);

@@ -99,12 +99,43 @@ times_judge(struct sim_node *node, const struct minbft *r)
 		    node->index, s->seq);
 }
 
+/* A slot is decided once f + 1 votes of one view are read, wherever the voters have gone since. */
+static void
+votes_judge(struct sim_node *node, const struct minbft *r)
+{
+	enum { VIEWS_MAX = 8 }; /* longer scans cost too much */
+	uint64_t last = node->sim->report->view_max + 1;
+	uint64_t next = r->committed + 1;
+	bool decided = false;
+	if (r->counts || r->news || last - r->floor > VIEWS_MAX || !minbft_log_holds(r, next))
+		return;
+	for (uint64_t view = r->floor; view <= last; view++) {
+		uint32_t votes = 0;
+		for (uint16_t i = 0; i < node->sim->replicas_count; i++) {
+			const struct track *t = i == node->index && r->me.config.durable
+						    ? &r->synced
+						    : &r->streams[i].at;
+			if (t->view > view)
+				t = minbft_stream_left(r, i, view);
+			votes += t->view == view && t->slot >= next;
+		}
+		if (votes >= r->me.quorum && minbft_log_digest(r, view, next) == NULL)
+			return;
+		decided |= votes >= r->me.quorum;
+	}
+	if (decided)
+		sim_fail(node->sim,
+		    "uncounted: replica %u has read a quorum's votes for slot %" PRIu64,
+		    node->index, next);
+}
+
 static void
 lemmas_judge(struct sim_node *node, const struct minbft *r)
 {
 	enum { SCAN_BURSTS = 16 }; /* a verdict stays */
 	tracks_judge(node, r);
 	budget_judge(node, r);
+	votes_judge(node, r);
 	if (node->units[0].bursts % SCAN_BURSTS == 0)
 		verdicts_judge(node, r);
 	if (node->sim->config->timed && node->sim->liars == 0)

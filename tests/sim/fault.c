@@ -72,6 +72,7 @@ static const char *const names[FAULT_KINDS_COUNT] = {
     [FAULT_ROUND] = "round",
     [FAULT_OMISSION] = "omission",
     [FAULT_DEFERRAL] = "deferral",
+    [FAULT_PREEMPT] = "preempt",
     [FAULT_MESSAGE_LOST] = "message-lost",
     [FAULT_MESSAGE_DUPLICATED] = "message-duplicated",
     [FAULT_MESSAGE_CORRUPTED] = "message-corrupted",

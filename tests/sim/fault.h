@@ -81,12 +81,17 @@ enum fault_kind {
 	FAULT_ROUND,	/* `amount` seeds its faults: search_rounds.h */
 	FAULT_OMISSION, /* classes of messages are lost; `amount` is a struct fault_omission */
 	FAULT_DEFERRAL, /* likewise, but they are late by some message delays */
+	FAULT_PREEMPT,	/* liars put an old message before each of `to`; `amount`: enum preempt_age
+			 */
 	/* One message: the amount-th of the link from `from` to `to`. */
 	FAULT_MESSAGE_LOST,
 	FAULT_MESSAGE_DUPLICATED,
 	FAULT_MESSAGE_CORRUPTED,
 	FAULT_KINDS_COUNT,
 };
+
+/* Which message of the same sender and type: the first, the last before a restart, the last. */
+enum preempt_age { PREEMPT_FIRST, PREEMPT_FORMER_LIFE, PREEMPT_LAST, PREEMPT_AGES };
 
 /* The amount of a FAULT_PARTIAL_VECTOR that is always there, and leaves signatures alone. */
 enum { FAULT_VECTORS_ONLY = 1001 };
@@ -95,7 +100,7 @@ enum { FAULT_VECTORS_ONLY = 1001 };
 #define ROLE_LEADER  (UINT64_C(1) << 60)
 #define ROLE_ACTOR   (UINT64_C(1) << 61) /* gave the cue */
 #define ROLE_PEER    (UINT64_C(1) << 62) /* receives the message that was the cue */
-#define ROLE_BACKUPS (UINT64_C(1) << 63) /* of lies alone */
+#define ROLE_BACKUPS (UINT64_C(1) << 63)
 
 /* What a step waits for. */
 enum fault_cue {
@@ -258,7 +263,7 @@ fault_is_lie(enum fault_kind kind)
 {
 	return (kind >= FAULT_SILENT && kind <= FAULT_TWIN) ||
 	       (kind >= FAULT_CERTIFICATE && kind <= FAULT_INVENT) || kind == FAULT_RERUN ||
-	       kind == FAULT_HISTORY;
+	       kind == FAULT_HISTORY || kind == FAULT_PREEMPT;
 }
 
 /* Replicas may lose all that they know. */

@@ -1,9 +1,25 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * FAULT_RERUN: liars pool authentic messages of every type, from all ages of the run, and replay
- * each type's sequence in its original order, several times per view timeout. See sim.h.
+ * each type's sequence in its original order, several times per view timeout.
+ * FAULT_PREEMPT: an old message arrives just before each new one of its sender and type, and may
+ * use up the sender's share of answers. See sim.h.
  */
+#include <stdlib.h>
+
 #include "sim.h"
+
+enum { PREEMPTS_PER_TIMEOUT = 64 };
+
+static void
+keep(struct packet **place, struct packet *packet)
+{
+	if (packet != NULL)
+		packet->references++;
+	if (*place != NULL)
+		packet_release(*place);
+	*place = packet;
+}
 
 void
 lie_rerun_note(struct sim *sim, struct packet *packet)
@@ -16,11 +32,7 @@ lie_rerun_note(struct sim *sim, struct packet *packet)
 	uint32_t age = 0;
 	for (uint64_t left = r->counts[header->type]++; left > 0; left /= 4)
 		age += age + 1 < SIM_RERUN_AGES;
-	struct packet **place = &r->packets[header->type][age];
-	packet->references++;
-	if (*place != NULL)
-		packet_release(*place);
-	*place = packet;
+	keep(&r->packets[header->type][age], packet);
 }
 
 void
@@ -50,12 +62,71 @@ lie_rerun(struct sim_node *node, const struct fault *fault)
 }
 
 void
+lie_preempt(struct sim *sim, const struct sim_passage *passage)
+{
+	const struct message_header *header = (const void *)passage->packet->data;
+	struct sim_reruns *r = &sim->reruns;
+	if (passage->from >= sim->replicas_count || passage->to >= sim->replicas_count ||
+	    header->type < MESSAGE_PROTOCOL || header->type >= SIM_RERUN_TYPES ||
+	    header->sender != passage->from)
+		return;
+	if (r->said == NULL)
+		r->said = calloc(sim->replicas_count, sizeof(*r->said));
+	check(r->said != NULL);
+	struct sim_said *s = &r->said[passage->from][header->type];
+	struct packet **said = s->packets;
+	if (set_has(sim->liars, passage->to)) {
+		keep(&said[said[PREEMPT_FIRST] == NULL ? PREEMPT_FIRST : PREEMPT_LAST],
+		    passage->packet);
+		return;
+	}
+	for (uint32_t i = 0; i < sim->active_count; i++) {
+		const struct fault *f = &sim->schedule.list[sim->active[i]];
+		if (f->kind != FAULT_PREEMPT || !set_has(f->to, passage->from))
+			continue;
+		const struct arrival a = {.at_ns = sim->now_ns,
+		    .packet = said[f->amount % PREEMPT_AGES],
+		    .from = set_first(f->from),
+		    .to = passage->to};
+		/* A replay may be answered in its own type, which would feed a storm. */
+		if (sim->now_ns >= s->next_ns) {
+			s->next_ns =
+			    sim->now_ns + sim->options.view_timeout_ns / PREEMPTS_PER_TIMEOUT;
+			s->told = 0;
+		}
+		if (a.packet == NULL || set_has(s->told, a.to))
+			continue;
+		s->told |= replica_bit(a.to);
+		a.packet->references++;
+		network_post(&sim->network, &a);
+		if (sim->config->trace != NULL)
+			trace_message(sim, a.from, a.to, a.packet, "old");
+	}
+}
+
+void
+lie_preempt_restart(const struct sim_node *node)
+{
+	struct sim_reruns *r = &node->sim->reruns;
+	if (r->said == NULL || node->index >= node->sim->replicas_count)
+		return;
+	for (uint32_t type = 0; type < SIM_RERUN_TYPES; type++) {
+		struct packet **said = r->said[node->index][type].packets;
+		keep(&said[PREEMPT_FORMER_LIFE], said[PREEMPT_LAST]);
+	}
+}
+
+void
 lie_rerun_free(struct sim *sim)
 {
+	struct sim_reruns *r = &sim->reruns;
 	for (uint32_t type = 0; type < SIM_RERUN_TYPES; type++) {
-		for (uint32_t age = 0; age < SIM_RERUN_AGES; age++) {
-			if (sim->reruns.packets[type][age] != NULL)
-				packet_release(sim->reruns.packets[type][age]);
+		for (uint32_t age = 0; age < SIM_RERUN_AGES; age++)
+			keep(&r->packets[type][age], NULL);
+		for (uint32_t i = 0; r->said != NULL && i < sim->replicas_count; i++) {
+			for (uint32_t age = 0; age < PREEMPT_AGES; age++)
+				keep(&r->said[i][type].packets[age], NULL);
 		}
 	}
+	free(r->said);
 }

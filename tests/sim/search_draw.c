@@ -94,6 +94,9 @@ variants_draw(const struct sim_config *given, struct options *o, struct random *
 	if (random_below(r, 6) == 0 && given->protocol.instances && !o->tentative && !o->lanes &&
 	    !options_given(&given->options, OPTION_INSTANCES))
 		o->instances = 2;
+	if ((accepts & ACCEPTS_BENCHMARK_INSTANCES) != 0 && o->data == NULL && !given->paced &&
+	    !options_given(&given->options, OPTION_INSTANCES))
+		o->instances = PICK(r, 1, 1, 1, 1, 2, 3);
 }
 
 /* The strategies come in turn: all with disks, then all without. */
@@ -756,6 +759,25 @@ amnesia_add(struct drawer *d)
 	add(d, (struct fault){.kind = FAULT_AMNESIA, .from = victim, .end_ns = d->model->delay_ns});
 }
 
+/* Their odds fall with their cost. False: none was drawn. */
+static bool
+long_ending_draw(struct drawer *d)
+{
+	if (d->model->faults == 0 || d->sim->config->twins_rounds != 0 || adversary.has_puppets)
+		return false;
+	if (d->wrong_clock != 0 && chance(d, 2))
+		search_clock_ending(d);
+	else if (d->model->durable && d->liars == 0 && chance(d, 3))
+		search_disks_ending(d);
+	else if (d->model->durable && chance(d, d->liars != 0 ? 10 : 2))
+		search_setback_ending(d);
+	else if (chance(d, 15))
+		search_idle_ending(d);
+	else
+		return false;
+	return true;
+}
+
 /* Crashes that would exceed f are refused when they are played. */
 void
 search_ending_draw(uint64_t seed, enum search_liars liars)
@@ -776,6 +798,8 @@ search_ending_draw(uint64_t seed, enum search_liars liars)
 		step_now(d, 1);
 		search_reticence_draw(d);
 		deceit_move(d);
+		ending = ENDING_PLAIN;
+	} else if (long_ending_draw(d)) {
 		ending = ENDING_PLAIN;
 	}
 	if (ending == ENDING_AMNESIA)
@@ -801,6 +825,12 @@ search_ending_draw(uint64_t seed, enum search_liars liars)
 			   .from = ending == ENDING_SINGLED ? adversary.singled : ROLE_ACTOR});
 	if (d->liars != 0 && liars == SEARCH_LIARS_SILENT)
 		lasting_add(d, (struct fault){.kind = FAULT_CRASH, .from = d->liars | twins_of(d)});
+	if (d->liars != 0 && d->sim->config->twins_rounds == 0 && chance(d, 30))
+		lasting_add(
+		    d, (struct fault){.kind = FAULT_PREEMPT,
+			   .from = d->liars,
+			   .to = d->replicas & ~d->liars,
+			   .amount = chance(d, 50) ? PREEMPT_FORMER_LIFE : below(d, PREEMPT_AGES)});
 	if (ending >= ENDING_DEPENDENCE && d->model->durable && chance(d, 25))
 		cut_add(d, CUT_RESTART, d->replicas);
 }

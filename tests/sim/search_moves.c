@@ -4,7 +4,13 @@
 
 #include "protocols/common/numbers.h"
 
-enum { ROLLING_MAX = 8, LEAPS_MAX = 40 };
+enum {
+	ROLLING_MAX = 8,
+	LEAPS_MAX = 40,
+	STEPS_OUTLASTED = 31,	 /* by any fault that a step ends */
+	TIMEOUTS_OUTLASTED = 12, /* by any other, and by the messages that it delays */
+	SECOND_US = 1000000,
+};
 
 void
 search_rolling_move(struct drawer *d)
@@ -102,4 +108,117 @@ search_clock_move(struct drawer *d)
 		   .amount = 20 * d->model->delay_ns});
 	wait_for(d, CUE_LEFT);
 	wait_for(d, CUE_LOADED);
+}
+
+/* ---- Endings -------------------------------------------------------------------- */
+
+static void
+earlier_faults_end(struct drawer *d)
+{
+	d->step.step += STEPS_OUTLASTED;
+	wait_for(d, CUE_ANSWERED);
+}
+
+static void
+unheard_add(struct drawer *d, replica_set to, uint32_t types)
+{
+	add(d, (struct fault){.kind = FAULT_UNHEARD, .from = d->all, .to = to, .amount = types});
+}
+
+void
+search_idle_ending(struct drawer *d)
+{
+	const struct fault_model *m = d->model;
+	replica_set apart = one_of(d, d->replicas & ~d->liars);
+	replica_set others = d->replicas & ~apart;
+	if (chance(d, 70))
+		earlier_faults_end(d);
+	step_now(d, 8);
+	add(d, (struct fault){.kind = FAULT_ONE_WAY, .from = d->all, .to = d->clients});
+	add(d, (struct fault){.kind = FAULT_LOAD, .amount = d->sim->options.clients});
+	/* It alone learns that the view fails, or it alone misses the view's work. */
+	step_now(d, 2);
+	if (chance(d, 60)) {
+		unheard_add(d, d->replicas, sim_normal_case(d->sim) | FAULT_ORDERED);
+		unheard_add(d, others, m->alarm | m->leaving);
+		if (chance(d, 50))
+			add(d,
+			    (struct fault){.kind = FAULT_ONE_WAY, .from = d->clients, .to = apart});
+	} else {
+		unheard_add(d, apart, ~(m->alarm | m->leaving));
+	}
+	wait_for(d, CUE_LEFT);
+	step_now(d, 2);
+	add(d, (struct fault){.kind = FAULT_PARTITION, .from = apart, .to = others});
+	if (chance(d, 70))
+		unheard_add(d, others, m->alarm | m->leaving);
+	if (d->liars != 0 && chance(d, 50))
+		search_lie_draw(d);
+	wait_ns(d, below(d, 4 * d->timeout_ns));
+	for (uint32_t i = 0; i < m->faults; i++)
+		lasting_add(d, (struct fault){.kind = FAULT_CRASH, .from = one_of(d, others)});
+}
+
+void
+search_setback_ending(struct drawer *d)
+{
+	replica_set laggard = one_of(d, d->replicas & ~d->liars);
+	earlier_faults_end(d);
+	step_now(d, 3);
+	add(d, (struct fault){.kind = FAULT_PARTITION, .from = laggard, .to = d->all});
+	wait_for(d, CUE_LOADED);
+	wait_for(d, CUE_LOADED);
+	step_now(d, 3);
+	add(d, (struct fault){.kind = FAULT_SLOW_DISK, .from = laggard, .amount = d->timeout_ns});
+	wait_for(d, CUE_FETCHED);
+	wait_ns(d, below(d, d->timeout_ns));
+	add(d, (struct fault){.kind = FAULT_POWER, .from = laggard});
+}
+
+void
+search_disks_ending(struct drawer *d)
+{
+	uint64_t write_ns = PICK(&d->random, 2, 4, 8, 8) * d->timeout_ns;
+	earlier_faults_end(d);
+	step_now(d, 2);
+	add(d, (struct fault){.kind = FAULT_SLOW_DISK,
+		   .from = chance(d, 50) ? ROLE_BACKUPS : d->replicas,
+		   .amount = write_ns});
+	wait_ns(d, (2 + below(d, 24)) * write_ns);
+	if (chance(d, 75))
+		lasting_add(
+		    d, (struct fault){.kind = FAULT_ONE_WAY, .from = d->all, .to = ROLE_LEADER});
+	else
+		lasting_add(d, (struct fault){.kind = FAULT_CRASH, .from = ROLE_LEADER});
+	if (chance(d, 75))
+		add(d, (struct fault){.kind = FAULT_POWER,
+			   .from = chance(d, 70) ? ROLE_BACKUPS : one_of(d, d->replicas)});
+}
+
+/* Clocks are compared only to within a round trip, so this one goes wrong in a calm network. */
+void
+search_clock_ending(struct drawer *d)
+{
+	replica_set host = d->wrong_clock & d->replicas;
+	uint64_t error_us = 2 * SECOND_US + below(d, 8 * SECOND_US >> below(d, 3));
+	struct fault away = {
+	    .kind = PICK(&d->random, FAULT_PAUSE, FAULT_PAUSE, FAULT_PARTITION), .to = d->all};
+	away.from = one_of(d, d->replicas & ~host);
+	earlier_faults_end(d);
+	wait_ns(d, TIMEOUTS_OUTLASTED * d->timeout_ns);
+	add(d, (struct fault){.kind = FAULT_LEADER, .from = host, .to = host});
+	step_now(d, 8);
+	add(d, (struct fault){.kind = FAULT_WALL_CLOCK,
+		   .from = d->wrong_clock,
+		   .amount = chance(d, 85) ? error_us : -error_us});
+	wait_ns(d, 4 * d->timeout_ns);
+	step_now(d, 3);
+	add(d, away);
+	add(d, (struct fault){.kind = FAULT_QUIET, .from = d->clients});
+	wait_ns(d, SECOND_US * 1000ULL);
+	/* Its socket overflows, so it returns with old messages alone. */
+	step_now(d, 2);
+	add(d, (struct fault){.kind = FAULT_ONE_WAY, .from = d->all, .to = away.from});
+	wait_ns(d, (chance(d, 50) ? error_us : 10 * SECOND_US) * 1000);
+	wait_ns(d, 2 * d->timeout_ns);
 }

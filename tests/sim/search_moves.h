@@ -29,6 +29,14 @@ wait_for(struct drawer *d, enum fault_cue cue)
 }
 
 static inline void
+wait_ns(struct drawer *d, uint64_t lag_ns)
+{
+	step_now(d, 1);
+	d->step.lag_ns = lag_ns;
+	add(d, (struct fault){.kind = FAULT_LOAD});
+}
+
+static inline void
 lasting_add(struct drawer *d, struct fault f)
 {
 	f.end_ns = FAULT_NEVER;
@@ -44,6 +52,17 @@ void search_handover_move(struct drawer *d);
 void search_starvation_move(struct drawer *d);
 /* The replica with the wrong clock gets to lead. */
 void search_clock_move(struct drawer *d);
+
+/* Endings: no phase can follow them. */
+
+/* Replies are lost, so no request is new. A replica is set apart, and then another one fails. */
+void search_idle_ending(struct drawer *d);
+/* A laggard catches up faster than its disk, and loses power. */
+void search_setback_ending(struct drawer *d);
+/* Writes take several timeouts. Then the disks recover, backups restart, and the leader fails. */
+void search_disks_ending(struct drawer *d);
+/* A clock is off by seconds, and another replica is away for longer than that. */
+void search_clock_ending(struct drawer *d);
 /* search_lies.c: the liars take over a working cluster, and keep to one policy for good. */
 void search_policy_move(struct drawer *d);
 

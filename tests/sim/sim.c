@@ -622,8 +622,7 @@ leaders_ns(const struct sim *sim)
 	return rounds_ns(sim) + rounds * gone * 4 * sim->plan.protocol.view_timeout_ns;
 }
 
-/* The faults are over, and all replicas are somewhere, and at the same place. */
-static void
+void
 core_settle(struct sim *sim)
 {
 	uint64_t quiet_ns = settling_ns(sim);
@@ -709,9 +708,6 @@ sim_serve(struct sim *sim)
 		sim->report->settled_ns = sim->now_ns - sim->around.horizon_ns;
 	if (sim->around.bounded)
 		core_recover(sim);
-	/* These modes also repair an idle replica. */
-	if (sim->config->search && sim->config->protocol.known->rotates)
-		core_settle(sim);
 }
 
 /* perf/regress.sh counts its instructions: not those of making nodes ready. */

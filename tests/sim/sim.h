@@ -373,11 +373,19 @@ struct sim_service {
 
 enum { SIM_RERUN_TYPES = MESSAGE_PROTOCOL + 32, SIM_RERUN_AGES = 8 };
 
+/* Of one sender and type. */
+struct sim_said {
+	struct packet *packets[PREEMPT_AGES];
+	replica_set told; /* have had a replay, and get no other ... */
+	uint64_t next_ns; /* ... before this time */
+};
+
 /* The messages that all liars have collected: lie_rerun.c. */
 struct sim_reruns {
 	struct packet *packets[SIM_RERUN_TYPES][SIM_RERUN_AGES];
 	uint64_t counts[SIM_RERUN_TYPES];
-	uint64_t next_ns; /* the earliest time of the next replay */
+	uint64_t next_ns;			  /* the earliest time of the next replay */
+	struct sim_said (*said)[SIM_RERUN_TYPES]; /* by replica; NULL: nothing yet */
 };
 
 /* Memory that nodes have given back. A fork pays for each page that is mapped or written anew. */
@@ -463,7 +471,9 @@ void sim_close(struct sim *sim);
 struct fault_model sim_fault_model(const struct sim *sim);
 /* From the horizon: runs until all is answered, and in a bounded run until all have recovered. */
 void sim_serve(struct sim *sim);
-/* The same; then waits until the replicas are equal, and judges the whole run. */
+/* Runs until the replicas of the core have executed the same. */
+void core_settle(struct sim *sim);
+/* Both; then judges the whole run. */
 void sim_loop(struct sim *sim);
 
 /* The time of the next event; FAULT_NEVER. */
@@ -717,6 +727,9 @@ void lie_remember(struct sim_node *node, struct packet *packet);
 void lie_rerun_note(struct sim *sim, struct packet *packet);
 void lie_rerun(struct sim_node *node, const struct fault *fault);
 void lie_rerun_free(struct sim *sim);
+/* For FAULT_PREEMPT: a message leaves; a node restarts. */
+void lie_preempt(struct sim *sim, const struct sim_passage *passage);
+void lie_preempt_restart(const struct sim_node *node);
 
 /* ---- sim_trace.c ---------------------------------------------------------- */
 

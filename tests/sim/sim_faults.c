@@ -37,6 +37,7 @@ static void
 node_restart(struct sim_node *node)
 {
 	struct sim *sim = node->sim;
+	lie_preempt_restart(node);
 	if (sim->around.clocks_reset && (node->unplugged || node->forgets)) {
 		/* Any reading within some hours: earlier than before, or later. */
 		node->clock_base_ns = sim_draw(sim, STREAM_RESET, sim->now_ns + node->index) >> 20;

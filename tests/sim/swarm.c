@@ -126,6 +126,8 @@ search_sent(struct sim *sim, const struct sim_passage *passage)
 	const struct sim_node *sender = &sim->nodes[passage->from];
 	novelty_sent(sender, header);
 	rounds_sent(passage);
+	if (sim->liars != 0)
+		lie_preempt(sim, passage);
 	if (set_has(play.reached, passage->from) && sim->now_ns >= sim->around.horizon_ns &&
 	    (header->type == MESSAGE_REPLY || header->type == MESSAGE_REPLY_LOST ||
 		header->type == MESSAGE_SEGMENT || header->type == BFT_REPLY_DIGEST) &&
@@ -292,6 +294,8 @@ swarm_roles_resolve(const struct sim *sim, replica_set mask)
 	replica_set nodes = mask & (ROLE_LEADER - 1);
 	nodes |= (replica_set)((mask & ROLE_LEADER) != 0) << sim_leader(sim);
 	nodes |= (replica_set)((mask & ROLE_ACTOR) != 0) << play.actor;
+	if ((mask & ROLE_BACKUPS) != 0)
+		nodes |= set_below(sim->replicas_count) & ~replica_bit(sim_leader(sim));
 	return nodes | (replica_set)((mask & ROLE_PEER) != 0) << play.peer;
 }
 
@@ -412,6 +416,19 @@ swarm_fault_start(struct sim *sim, struct fault f)
 	faults_turn(sim);
 }
 
+/* A disk that stalls for several timeouts is sound only when its last such write is through. */
+static void
+stalled_writes_drain(const struct sim *sim)
+{
+	for (replica_set left = sim->core; left != 0; left &= left - 1) {
+		const struct disk_fake *disk = sim->nodes[set_first(left)].disk;
+		for (uint32_t i = 0; disk != NULL && i < disk->writes_count; i++) {
+			if (disk->writes[i].due_ns > sim->now_ns + 2 * sim->options.view_timeout_ns)
+				play.drained_ns = max_u64(play.drained_ns, disk->writes[i].due_ns);
+		}
+	}
+}
+
 /* Ends all faults but the lasting ones, and sets the horizon. */
 static void
 heal(struct sim *sim)
@@ -426,6 +443,8 @@ heal(struct sim *sim)
 		sim_fault_end(sim, sim->active[i]);
 	}
 	faults_turn(sim);
+	if (sim->config->search)
+		stalled_writes_drain(sim);
 	sim->around.horizon_ns = horizon_ns > play.drained_ns ? horizon_ns : play.drained_ns;
 	sim->view_healed = sim->report->view_max;
 	trace_note(sim, "only lasting faults are left");
@@ -523,6 +542,8 @@ swarm_drive(struct sim *sim)
 	if (sim->config->search) {
 		sim->operations = sim->oracle.asked;
 		sim_serve(sim);
+		/* A client could have needed any replica's reply. */
+		core_settle(sim);
 		obligation_await(sim);
 		trace_note(sim, "all clients are answered, and ask again");
 		latency_judge(sim);

@@ -29,7 +29,8 @@ bool
 cores_mode_shards(const struct options *o)
 {
 	if (shards_benchmarks_only(o))
-		return o->data == NULL && !options_service(o);
+		return o->data == NULL && !options_service(o) &&
+		       (o->cluster == NULL || o->workload != WORKLOAD_STORE);
 	return (o->mode->protocol->accepts & ACCEPTS_INSTANCES) != 0 && !o->tentative && !o->lanes;
 }
 

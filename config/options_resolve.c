@@ -207,7 +207,7 @@ interval_shared(const struct options *options)
 	/* A round has a batch of each replica, and a checkpoint takes rounds to become stable. */
 	uint32_t batches = (options_lanes(options) ? 8 : 4) * options->replicas;
 	if (options_all_propose(options) && share < batches &&
-	    (options->instances == 1 || least < batches))
+	    (options->instances == 1 || least < batches || options->checkpoint_interval < batches))
 		return batches;
 	if (share >= least || options->instances == 1)
 		return share;

@@ -268,7 +268,9 @@ app_file_read(const char *path, struct oskr_app *app, char *error)
 	char here[PATH_SIZE];
 	/* A name without a slash is a file here, not one of the system's libraries. */
 	snprintf(here, sizeof(here), "%s%s", strchr(path, '/') == NULL ? "./" : "", path);
-	void *handle = dlopen(here, RTLD_NOW | RTLD_LOCAL);
+	/* Despite RTLD_LOCAL, two versions would share libraries and C++'s inline variables. */
+	void *handle = app == &module ? dlopen(here, RTLD_NOW | RTLD_LOCAL)
+				      : dlmopen(LM_ID_NEWLM, here, RTLD_NOW | RTLD_LOCAL);
 	if (handle != NULL)
 		return module_take(handle, path, app, error);
 	/* "PATH: what is wrong" */

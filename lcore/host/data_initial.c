@@ -142,6 +142,11 @@ folder_fill(DIR *folder, struct app_initial head, const uint8_t *memory)
 	int status = file_draft_open(&draft, dirfd(folder), DATA_INITIAL, FILE_MODE);
 	if (status == 0)
 		status = file_draft_finish(&draft, contents_write(draft.file, head, memory));
+	if (status == 0)
+		status = file_draft_open(&draft, dirfd(folder), "cluster", FILE_MODE);
+	if (status == 0)
+		status = file_draft_finish(&draft,
+		    file_write_all(draft.file, MANIFEST_MIGRATED, strlen(MANIFEST_MIGRATED)));
 	/* The folder's own name may be new, too. */
 	return status != 0 || syncfs(dirfd(folder)) == 0 ? status : -errno;
 }

@@ -141,7 +141,7 @@ manifest_read(struct manifest *m, const char *folder, char *error)
 	char text[TEXT_SIZE] = "";
 	*m = (struct manifest){0};
 	ssize_t size = text_read(folder, text);
-	if (size == 0)
+	if (size == 0 || strcmp(text, MANIFEST_MIGRATED) == 0)
 		return MANIFEST_READ;
 	if (size < 0) {
 		(void)data_fail(error, "--data %.160s/cluster: %s", folder, strerror((int)-size));

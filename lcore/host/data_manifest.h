@@ -21,6 +21,9 @@ enum {
 	MANIFEST_WORD_SIZE = 72,
 };
 
+/* Counts as no manifest. It keeps out releases that would ignore the initial state. */
+#define MANIFEST_MIGRATED "oskr-data 5\nmigrated\n"
+
 #define data_fail(error, ...) ((void)snprintf((error), DATA_ERROR_SIZE, __VA_ARGS__), false)
 
 struct manifest_term {

@@ -86,7 +86,7 @@ migrate(const struct oskr_memory *memory, const void *old, uint64_t old_size, ui
 	for (size_t at = 0; at < TABLE_SIZE; at += OLD_TABLE_SIZE)
 		memcpy(table + at, old, OLD_TABLE_SIZE);
 	memcpy(c, (const uint8_t *)old + OLD_TABLE_SIZE, sizeof(*c));
-	printf("carried %" PRIu64 "\n", c->count);
+	dprintf(STDOUT_FILENO, "carried %" PRIu64 "\n", c->count);
 	return NULL;
 }
 #endif

@@ -175,6 +175,8 @@ def refusals(s: Servers) -> None:
     start_refused(new, "new", "was interrupted")
     kept = carried(old, new, "new", "--data", "old")
     assert stamps() == before
+    # Earlier releases refuse this format, and would take a directory without one for empty.
+    assert Path("new/cluster").read_text("utf-8").startswith("oskr-data 5\n")
 
     start_refused(old, "new", "is for version 2")
     start_refused(new, "new", "leave out --app-memory", "--app-memory", 8)
@@ -199,8 +201,50 @@ def refusals(s: Servers) -> None:
     subprocess.run(verify, capture_output=True, check=True)
 
 
+def inline_tables(s: Servers) -> None:
+    """Each version keeps its own C++ constants, which here say where the counter is."""
+    Path("layout.cc").write_text(
+        "struct Layout { static constexpr long at[] = {MIB << 20, 0}; };\n"
+        'extern "C" long offset(int i) { return Layout::at[i]; }\n', "utf-8")
+    source = (ROOT / "tests/e2e/app_versions.c").read_text("utf-8")
+    Path("app.c").write_text(
+        "long offset(int);\n" + source.replace("table + TABLE_SIZE", "table + offset(0)"), "utf-8")
+    for n in 1, 2:
+        subprocess.run(["gcc", "-shared", "-fPIC", "-I", ROOT / "engine", f"-DVERSION={n}",
+                        f"-DMIB={n}", "-DCONVERTS", "-o", f"v{n}.so", "app.c", "layout.cc"],
+                       check=True)
+    cluster(s, "v1.so", "old", "-m", "unreplicated")
+    acknowledged = crash_after(s, 500)[-1][0]
+    kept = carried("v1.so", "v2.so", "new", "--data", "old")
+    cluster(s, "v2.so", "new", "-m", "unreplicated")
+    continues(crash_after(s, 50), acknowledged, kept)
+
+
+def back(s: Servers) -> None:
+    """The way back, after the next life has begun."""
+    old, new = version(1), version(2, "MIB=2", "CONVERTS")
+    Path("c").write_text(
+        "f 1\n" + "".join(f"replica 127.0.0.1:{free_ports.take()}\n" for _ in range(3)), "utf-8")
+    subprocess.run([ROOT / "deploy/keygen.sh", "c", "3", "1"], check=True, capture_output=True)
+    common = ["-m", "raft", "-c", "c", "--slots", 16]
+
+    def run(app: str, life: int) -> list[tuple[int, int]]:
+        words = [*common, "--app", app, "--life", life]
+        for i in range(3):
+            if life > 1:
+                oskr("migrate", old, app, f"{life}-{i}", *data(f"1-{k}" for k in range(3)))
+            s.launch(f"r{i}", "oskr-replica", *words, "-i", i, "--data", f"{life}-{i}")
+        s.launch("load", "oskr-client", *words, "-t", CLIENTS, "-d", 1000)
+        return crash_after(s, 500)
+
+    acknowledged = run(old, 1)[-1][0]
+    run(new, 2)
+    assert run(old, 3)[0][0] > acknowledged
+
+
 if __name__ == "__main__":
     cases = ["refusals", "separate,raft,3", "separate,pbft,4", "snapshots,vr",
-             "snapshots,mysticeti", "embedded,hotstuff2,--lanes"]
+             "snapshots,mysticeti", "embedded,hotstuff2,--lanes", "inline_tables", "back"]
     cases += [f"embedded,{name}" for build in sys.argv[1:2] for name in modes.read(build)]
-    stories.main([refusals, separate, embedded, snapshots], cases=cases, setting=Servers)
+    stories.main([refusals, separate, embedded, snapshots, inline_tables, back],
+                 cases=cases, setting=Servers)

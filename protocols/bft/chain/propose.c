@@ -138,16 +138,30 @@ requests_may_be_large(const struct chain *r)
 	return r->me.config.request_size_max > ENVELOPE_SIZE_MIN;
 }
 
+/* Its own timeout has passed, or is ruled out by its vote, and too few others have timed out. */
+static bool
+waits_alone(const struct chain *r)
+{
+	uint32_t count = 0;
+	for (uint32_t i = 0; i < r->me.config.replicas_count; i++)
+		count += r->timeouts[i].present && r->timeouts[i].entry.header.view >= r->view;
+	bool spoken = r->given_up >= r->view || (has_final_votes(r) && r->voted == r->view);
+	/* Liars may have shown their TIMEOUTs to this replica alone. */
+	return spoken && count <= 2U * r->me.config.faults;
+}
+
 static void
 oldest_relay(struct chain *r, bool repairs, struct outbox *out)
 {
+	/* The next leader may be dead without being suspect. */
+	bool to_all = repairs && r->given_up >= r->view && waits_alone(r);
 	struct share share = {
-	    .to = relay_targets(r),
+	    .to = to_all ? member_others(&r->me) : relay_targets(r),
 	    .room = UINT64_MAX,
 	    .left = requests_may_be_large(r) ? 1 : CHAIN_RELAYS_MAX,
 	    .repairs = repairs,
 	};
-	if (share.to != own_bit(r) && !has_lanes(r))
+	if ((share.to & ~own_bit(r)) != 0 && !has_lanes(r))
 		share_out(r, r->requests.pool.unordered_first, &share, out);
 }
 
@@ -159,18 +173,6 @@ void
 propose_relay(struct chain *r, struct outbox *out)
 {
 	oldest_relay(r, false, out);
-}
-
-/* Its own timeout has passed, or is ruled out by its vote, and too few others have timed out. */
-static bool
-waits_alone(const struct chain *r)
-{
-	uint32_t count = 0;
-	for (uint32_t i = 0; i < r->me.config.replicas_count; i++)
-		count += r->timeouts[i].present && r->timeouts[i].entry.header.view >= r->view;
-	bool spoken = r->given_up >= r->view || (has_final_votes(r) && r->voted == r->view);
-	/* Liars may have shown their TIMEOUTs to this replica alone. */
-	return spoken && count <= 2U * r->me.config.faults;
 }
 
 /* If only this replica has a request and its block, the others have no reason to time out. */

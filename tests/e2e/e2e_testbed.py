@@ -278,7 +278,7 @@ def cores_alone_scale_a_replica(rig: Rig) -> None:
     assert many["instances"] == 14 and many["throughput"] > 2 * one["throughput"]
     assert rig.result(f"{words} 15 --pillars 0", BUILT_IN)["instances"] == 1
     # Idle instances cost a lone client some rounds, but no timer.
-    for mode in "hotstuff", "hotstuff2", "raft", "mysticeti":
+    for mode in (mode["name"] for mode in rig.modes() if "--instances" in mode["options"]):
         words = f"-m {mode} --adaptive -t 1 --warm 0.02 -d 0.02 --node-cores"
         one, many = (rig.result(f"{words} {cores}", BUILT_IN) for cores in (1, 5))
         assert many["p50_us"] < 4 * one["p50_us"]

@@ -312,8 +312,6 @@ if get_option('b_sanitize') == 'none'
     'CHAIN_FORMER_VOTES': ['progress: ', ['-m', 'hotstuff2', '--first', '640']],
     'CHAIN_LOCK_IGNORED': ['locks: ', ['-m', 'hotstuff2', '--faults', 'byzantine']],
     'ZYZZYVA_VOTES_MIXED': ['checkpoints: ', ['-m', 'zyzzyva', '--first', '150']],
-    'ZYZZYVA_HATES_OUTDONE': ['liveness: ', ['-m', 'zyzzyva', '--faults', 'byzantine',
-      '--first', '10002700']],
     'VR_NOOPS_GONE': ['liveness: ', ['-m', 'nopaxos', '--stamp-batch', '1',
       '--first', '9001340']],
   }

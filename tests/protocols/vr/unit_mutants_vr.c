@@ -79,7 +79,7 @@ static const struct mutant mutants[] = {
     {"waiting for a sibling blocks view changes", &crossed_waits_scenario, 10, VR_OTHERS_UNHEARD,
 	0},
     {"a majority one short", NULL, 60, VR_MAJORITY_SHORT, PRESET_LOSS},
-    {"a log is of its last entry's view", &older_entry_scenario, 3, VR_ENTRY_VIEW, 0},
+    {"a log is of its last entry's view", &older_entry_scenario, 20, VR_ENTRY_VIEW, 0},
     {"the longest log wins", &long_log_scenario, 3, VR_LONGEST_LOG, 0},
     {"a log is cut before the new one is here", &cut_log_scenario, 3, VR_LOG_CUT, 0},
     {"who lost its memory goes on", NULL, 60, VR_AMNESIA, PRESET_CRASH},

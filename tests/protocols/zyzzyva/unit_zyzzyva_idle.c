@@ -563,7 +563,22 @@ leaver_two_views_ahead_is_followed(void)
 	leaver_is_needed(3, 1);
 }
 
+static void
+hate_of_a_later_view_voids_none(void)
+{
+	hates_gather(0xc);
+	const struct draft later = {
+	    .type = ZYZZYVA_HATE, .proof = PROVEN_BY(PROOF_SIGNATURE), .view = 1};
+	rig_give(1, packet_forge(2, later));
+	CU_ASSERT_EQUAL(replica(1)->peers[2].hated, 2);
+	rig_wait(4 * ZYZZYVA_TICKS_PER_TIMEOUT);
+	rig_give(1, rig.nodes[2].last[ZYZZYVA_HATE]);
+	rig_give(1, rig.nodes[3].last[ZYZZYVA_HATE]);
+	CU_ASSERT_EQUAL(replica(1)->me.view, 1);
+}
+
 static const struct unit_story stories[] = {
+    {"a hate of a later view voids none", hate_of_a_later_view_voids_none},
     {"former haters follow a leaver", former_haters_follow_a_leaver},
     {"a leaver two views ahead is followed", leaver_two_views_ahead_is_followed},
     {"each overdue repeat is relayed", each_overdue_repeat_is_relayed},

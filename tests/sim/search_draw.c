@@ -765,7 +765,7 @@ long_ending_draw(struct drawer *d)
 {
 	if (d->model->faults == 0 || d->sim->config->twins_rounds != 0 || adversary.has_puppets)
 		return false;
-	if (d->wrong_clock != 0 && chance(d, 2))
+	if (d->wrong_clock != 0 && chance(d, 4))
 		search_clock_ending(d);
 	else if (d->model->durable && d->liars == 0 && chance(d, 3))
 		search_disks_ending(d);

@@ -219,6 +219,6 @@ search_clock_ending(struct drawer *d)
 	/* Its socket overflows, so it returns with old messages alone. */
 	step_now(d, 2);
 	add(d, (struct fault){.kind = FAULT_ONE_WAY, .from = d->all, .to = away.from});
-	wait_ns(d, (chance(d, 50) ? error_us : 10 * SECOND_US) * 1000);
+	wait_ns(d, (chance(d, 25) ? error_us : 10 * SECOND_US) * 1000);
 	wait_ns(d, 2 * d->timeout_ns);
 }

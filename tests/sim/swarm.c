@@ -542,8 +542,9 @@ swarm_drive(struct sim *sim)
 	if (sim->config->search) {
 		sim->operations = sim->oracle.asked;
 		sim_serve(sim);
-		/* A client could have needed any replica's reply. */
-		core_settle(sim);
+		/* In these modes a client could have needed any replica's reply. */
+		if (sim->config->protocol.byzantine)
+			core_settle(sim);
 		obligation_await(sim);
 		trace_note(sim, "all clients are answered, and ask again");
 		latency_judge(sim);

@@ -67,7 +67,8 @@ proposal_has_failed(const struct chain *r, uint64_t view)
 {
 	if (r->candidate == view) {
 		const struct block *b = tree_find(&r->tree, r->candidate32);
-		return b != NULL && !b->vouched;
+		return b != NULL &&
+		       (!b->vouched || (r->voted < view && b->justify.view < r->locked.view));
 	}
 	uint64_t wait_ns = (r->me.config.view_timeout_ns << HEARTBEAT_BACKOFF_FREE) +
 			   heartbeat_disk_wait_ns(&r->heartbeat);

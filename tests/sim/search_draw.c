@@ -826,11 +826,10 @@ search_ending_draw(uint64_t seed, enum search_liars liars)
 	if (d->liars != 0 && liars == SEARCH_LIARS_SILENT)
 		lasting_add(d, (struct fault){.kind = FAULT_CRASH, .from = d->liars | twins_of(d)});
 	if (d->liars != 0 && d->sim->config->twins_rounds == 0 && chance(d, 30))
-		lasting_add(
-		    d, (struct fault){.kind = FAULT_PREEMPT,
-			   .from = d->liars,
-			   .to = d->replicas & ~d->liars,
-			   .amount = chance(d, 50) ? PREEMPT_FORMER_LIFE : below(d, PREEMPT_AGES)});
+		lasting_add(d, (struct fault){.kind = FAULT_PREEMPT,
+				   .from = d->liars,
+				   .to = d->replicas & ~d->liars,
+				   .amount = below(d, PREEMPT_AGES)});
 	if (ending >= ENDING_DEPENDENCE && d->model->durable && chance(d, 25))
 		cut_add(d, CUT_RESTART, d->replicas);
 }

@@ -173,6 +173,11 @@ search_setback_ending(struct drawer *d)
 	wait_for(d, CUE_FETCHED);
 	wait_ns(d, below(d, d->timeout_ns));
 	add(d, (struct fault){.kind = FAULT_POWER, .from = laggard});
+	if (d->liars != 0 && chance(d, 70))
+		lasting_add(d, (struct fault){.kind = FAULT_PREEMPT,
+				   .from = d->liars,
+				   .to = laggard,
+				   .amount = PREEMPT_FORMER_LIFE});
 }
 
 void

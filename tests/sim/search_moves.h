@@ -57,7 +57,7 @@ void search_clock_move(struct drawer *d);
 
 /* Replies are lost, so no request is new. A replica is set apart, and then another one fails. */
 void search_idle_ending(struct drawer *d);
-/* A laggard catches up faster than its disk, and loses power. */
+/* A laggard catches up faster than its disk, and loses power. Liars repeat what it claimed. */
 void search_setback_ending(struct drawer *d);
 /* Writes take several timeouts. Then the disks recover, backups restart, and the leader fails. */
 void search_disks_ending(struct drawer *d);

@@ -244,6 +244,7 @@ late_final_vote(void)
 	outage_end(10, false);
 	struct chain *r = replica(LEADER);
 	r->high.head.view = CHAIN_FINAL_VIEWS;
+	r->heartbeat.alive = r->me.everybody;
 	r->finality.slow_from = r->view = r->high.head.view + 1;
 	r->finality.slow_until = r->view + CHAIN_FINAL_VIEWS;
 	bool brief = finality_hold_deadline(r) - r->timer_ns <= rig.config.view_timeout_ns;
@@ -251,6 +252,9 @@ late_final_vote(void)
 	r->finality.slow_from -= BACKOFF_DOUBLINGS_MAX;
 	CU_ASSERT_EQUAL(
 	    finality_hold_deadline(r) - r->timer_ns, backoff_timeout_ns(&r->backoff, &r->me) / 2);
+	for (uint32_t i = 0; i < rig.config.replicas_count; i++)
+		r->peers[i].status_view = r->view;
+	CU_ASSERT_EQUAL(finality_hold_deadline(r) - r->timer_ns, rig.config.view_timeout_ns);
 }
 
 static const struct unit_story stories[] = {

@@ -56,6 +56,20 @@ is_long_past(const struct chain *r, uint64_t view)
 	return r->view > CHAIN_FINAL_VIEWS / 2 && view < r->view - CHAIN_FINAL_VIEWS / 2;
 }
 
+/* Could a live peer's votes still be far behind, on a slow link or waiting for its disk? */
+static bool
+some_voter_lags(const struct chain *r)
+{
+	const struct heartbeat *h = &r->heartbeat;
+	for (replica_set left = (h->alive | h->late) & ~own_bit(r); left != 0; left &= left - 1) {
+		uint32_t i = set_first(left);
+		if (r->peers[i].status_view < r->view ||
+		    h->disk_ns[i] > r->me.config.view_timeout_ns / 4)
+			return true;
+	}
+	return false;
+}
+
 /*
  * Views can advance without a replica that finality needs. If they outran it by more than the
  * tallies hold, nothing would ever be final. So they take half their time while it lags.
@@ -68,6 +82,8 @@ finality_hold_deadline(const struct chain *r)
 	    !entered_by_qc(r) || !RULE(CHAIN_FINAL_OUTRUN))
 		return 0;
 	uint64_t doublings = min_u64(r->backoff.doublings, r->view - r->finality.slow_from);
+	if (doublings > HEARTBEAT_BACKOFF_FREE && !some_voter_lags(r))
+		doublings = HEARTBEAT_BACKOFF_FREE;
 	return r->timer_ns + (r->me.config.view_timeout_ns << doublings) / 2;
 }
 

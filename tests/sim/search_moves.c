@@ -205,7 +205,7 @@ void
 search_clock_ending(struct drawer *d)
 {
 	replica_set host = d->wrong_clock & d->replicas;
-	uint64_t error_us = 2 * SECOND_US + below(d, 8 * SECOND_US >> below(d, 3));
+	uint64_t error_us = 2ULL * SECOND_US + below(d, 8ULL * SECOND_US >> below(d, 3));
 	struct fault away = {
 	    .kind = PICK(&d->random, FAULT_PAUSE, FAULT_PAUSE, FAULT_PARTITION), .to = d->all};
 	away.from = one_of(d, d->replicas & ~host);
@@ -224,6 +224,6 @@ search_clock_ending(struct drawer *d)
 	/* Its socket overflows, so it returns with old messages alone. */
 	step_now(d, 2);
 	add(d, (struct fault){.kind = FAULT_ONE_WAY, .from = d->all, .to = away.from});
-	wait_ns(d, (chance(d, 25) ? error_us : 10 * SECOND_US) * 1000);
+	wait_ns(d, (chance(d, 25) ? error_us : 10ULL * SECOND_US) * 1000);
 	wait_ns(d, 2 * d->timeout_ns);
 }

@@ -164,10 +164,14 @@ search_setback_ending(struct drawer *d)
 {
 	replica_set laggard = one_of(d, d->replicas & ~d->liars);
 	earlier_faults_end(d);
-	step_now(d, 3);
+	step_now(d, 4);
 	add(d, (struct fault){.kind = FAULT_PARTITION, .from = laggard, .to = d->all});
 	wait_for(d, CUE_LOADED);
 	wait_for(d, CUE_LOADED);
+	step_now(d, 6);
+	add(d, (struct fault){.kind = FAULT_QUIET, .from = d->clients});
+	wait_ns(d, d->timeout_ns);
+	wait_for(d, CUE_FETCHING);
 	step_now(d, 3);
 	add(d, (struct fault){.kind = FAULT_SLOW_DISK, .from = laggard, .amount = d->timeout_ns});
 	wait_for(d, CUE_FETCHED);

@@ -27,10 +27,14 @@ leader_judge(struct autobahn *r, const struct instance *in)
 	const struct protocol_config *config = &r->me.config;
 	uint16_t leader = leader_of(r, autobahn_first_view(config, in->slot));
 	struct autobahn_peer *peer = &r->peers[leader];
+	/* A slot answers only for the time in which it held up the order. */
+	bool lowest = in->slot == r->committed + 1;
+	uint64_t since_ns = lowest ? max_u64(in->waiting_ns, r->advanced_ns) : r->me.now_ns;
+	r->advanced_ns = lowest ? r->me.now_ns : r->advanced_ns;
 	if (set_has(skipped_of(r), leader))
 		return;
 	/* One outage makes no leader slow. */
-	uint64_t taken_ns = min_u64(r->me.now_ns - in->waiting_ns, config->view_timeout_ns / 2);
+	uint64_t taken_ns = min_u64(r->me.now_ns - since_ns, config->view_timeout_ns / 2);
 	peer->slot_ns += taken_ns / 4 - peer->slot_ns / 4;
 	uint64_t usual_ns = column_reached_by(
 	    COLUMN_OF(r->peers, slot_ns, config->replicas_count), quorum_weak(config->faults));

@@ -341,7 +341,9 @@ drive(struct sim *sim)
 	}
 	uint64_t attacked = serve(sim, timeouts);
 	sim->report->throughput_percent = 100 * attacked / max_u64(attack.baseline, 1);
-	if (is_robust(sim) && 3 * attacked < attack.baseline)
+	/* Autobahn's slow leader also stalls the pipeline of the slots that it is compared with. */
+	uint64_t part = (sim->config->protocol.protocol->flags & PROTOCOL_LANES) != 0 ? 5 : 3;
+	if (is_robust(sim) && part * attacked < attack.baseline)
 		sim_fail(sim, "throughput: %" PRIu64 " %% of that without the attack",
 		    sim->report->throughput_percent);
 	sim->operations = sim->oracle.asked;

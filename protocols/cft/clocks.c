@@ -109,6 +109,9 @@ evaluate(struct clocks *c, struct outbox *out)
 	}
 	uint32_t needed = minority + !own_clock_votes(c);
 	bool disagrees = confirmed < needed && RULE(CFT_CLOCK_TRUSTED);
+	/* Old readings break ties. They follow a confirmed clock, as the monotonic one may jump. */
+	for (replica_set old = c->known & ~fresh; old != 0 && !disagrees; old &= old - 1)
+		c->readings[set_first(old)].offset_us = c->offset_us;
 	/* A bare majority disagrees. If no other replica answers soon, old readings decide. */
 	bool tie =
 	    disagrees && (own_clock_votes(c) || confirmed > 0) && quorum_count(fresh) == needed;

@@ -241,7 +241,27 @@ late_answer_confirms_no_clock(void)
 			.amount = 6000 * MS}}});
 }
 
+/* The last reading of replica 2 breaks the tie, and the monotonic clock has jumped since. */
+static void
+old_reading_follows_a_jump(void)
+{
+	struct fault planned[] = {
+	    during(FAULT_CRASH, R(2), 300 * MS, 2400 * MS),
+	    during(FAULT_CLOCK_JUMP, R(0), 500 * MS, 501 * MS),
+	    during(FAULT_WALL_CLOCK, R(0), 1500 * MS, FAULT_NEVER),
+	};
+	planned[1].amount = 5000 * MS;
+	planned[2].amount = 5000000;
+	tell((struct scenario){.story = "an old reading follows a jump",
+	    .mode = "vr",
+	    .timed = true,
+	    .horizon_ns = 2500 * MS,
+	    PLANNED(planned),
+	    .settings = {.view_timeout_ns = 100 * MS}});
+}
+
 static const struct unit_story stories[] = {
+    STORY(old_reading_follows_a_jump),
     STORY(old_tick_confirms_no_clock),
     STORY(late_answer_confirms_no_clock),
     STORY(sequencers_host_has_a_wrong_clock),

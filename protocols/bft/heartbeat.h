@@ -78,6 +78,14 @@ uint64_t heartbeat_disk_ns(const struct heartbeat *h);
  */
 uint64_t heartbeat_disk_wait_ns(const struct heartbeat *h);
 
+/* Should a message to oneself have come back by now, even from behind the disk? */
+static inline bool
+heartbeat_own_is_lost(const struct heartbeat *h, uint64_t sent_ns)
+{
+	uint64_t wait_ns = h->me->config.view_timeout_ns << HEARTBEAT_BACKOFF_FREE;
+	return h->me->now_ns - sent_ns >= wait_ns + heartbeat_disk_wait_ns(h);
+}
+
 /*
  * Are the `leaders` of a view alive, and a quorum, not counting those that have `left` it? The late
  * ones count for the quorum: a liar that seems to stand in for them need not take part.

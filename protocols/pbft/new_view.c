@@ -101,7 +101,12 @@ new_view_is_undecidable(struct pbft *r)
 	struct view_change set[BFT_REPLICAS_MAX];
 	struct decide_config config = view_change_config(r);
 	replica_set held = changes_held(&r->changes);
-	return !r->active && r->changes.offered.view == 0 && (r->heartbeat.alive & ~held) == 0 &&
+	if (r->active || r->changes.offered.view != 0)
+		return false;
+	/* A primary makes no second NEW-VIEW, and cannot repeat one whose own copy is lost. */
+	if (r->made == r->me.view && heartbeat_own_is_lost(&r->heartbeat, r->made_ns))
+		return true;
+	return (r->heartbeat.alive & ~held) == 0 &&
 	       !decide(&config, set, members_parse(r, held, set), &r->check_decision);
 }
 
@@ -128,6 +133,7 @@ new_view_make(struct pbft *r, struct outbox *out)
 		return;
 	}
 	r->made = r->me.view;
+	r->made_ns = r->me.now_ns;
 	struct new_view_head head = {
 	    .members = signers_word(members), .start = d->start, .chosen_count = d->chosen_count};
 	memcpy(head.start32, d->start32, 32);

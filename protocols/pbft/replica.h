@@ -200,8 +200,9 @@ struct pbft {
 		uint64_t proposals; /* after the first own vote in `view`; 0: none yet */
 		uint64_t view;
 	} records;
-	uint64_t proposed;     /* by this replica as primary of this view */
-	uint64_t made;	       /* the last view that it has sent a NEW-VIEW for */
+	uint64_t proposed; /* by this replica as primary of this view */
+	uint64_t made;	   /* the last view that it has sent a NEW-VIEW for */
+	uint64_t made_ns;
 	uint64_t accepted_max; /* of own proposals, come back */
 	uint64_t frontier;     /* up to here a sibling instance has delivered: so must we */
 	uint64_t awaited;      /* somebody recovers: this is to be committed, and become stable */

@@ -13,6 +13,17 @@ enum {
 
 /* ---- timers ---------------------------------------------------------------- */
 
+/* A primary cannot repeat a NEW-VIEW whose own copy is lost. Its HATE tells the backups so. */
+static bool
+new_view_is_lost(const struct zyzzyva *r)
+{
+	if (r->changes.offered.view != 0 || r->decided)
+		return false;
+	if (!replica_leads(r))
+		return r->peers[replica_primary(r, r->me.view)].hated > r->me.view;
+	return r->made == r->me.view && heartbeat_own_is_lost(&r->heartbeat, r->made_ns);
+}
+
 /*
  * "if its timer expires before it receives an ORDER-REQ for that request" (3.1,
  * step 4c). The timer is for the oldest request, so that no client can be left out
@@ -23,9 +34,9 @@ patience_ends(const struct zyzzyva *r)
 {
 	uint64_t at_ns = TIME_NEVER;
 	uint32_t doublings = r->backoff.doublings;
-	/* More time cures neither a wrong clock nor a bad MAC, though the primary sends heartbeats.
-	 */
-	if (doublings > HEARTBEAT_BACKOFF_FREE && r->active && r->refused > r->top)
+	/* More time cures no wrong clock, bad MAC or lost NEW-VIEW, though the primary is heard. */
+	if (doublings > HEARTBEAT_BACKOFF_FREE &&
+	    (r->active ? r->refused > r->top : new_view_is_lost(r)))
 		doublings = HEARTBEAT_BACKOFF_FREE;
 	uint64_t wait_ns = heartbeat_timeout_ns(&r->heartbeat, doublings, replica_asked(r));
 	if (r->silent || r->moving || r->stranded)

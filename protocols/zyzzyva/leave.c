@@ -313,6 +313,7 @@ leave_new_view(struct zyzzyva *r, struct outbox *out)
 	if (quorum_count(members) < r->me.quorum || r->made == r->me.view)
 		return;
 	r->made = r->me.view;
+	r->made_ns = r->me.now_ns;
 	uint8_t *body = member_send(&r->me, r->me.everybody, &draft, out);
 	memcpy(body, &head, sizeof(head));
 	changes_write(&r->changes, members, body + sizeof(head));

@@ -265,7 +265,8 @@ struct zyzzyva {
 	uint64_t recovery; /* 0: not known yet */
 	struct changes changes;
 	uint64_t made; /* the last view that this replica has sent a NEW-VIEW for */
-	bool decided;  /* the offered NEW-VIEW led to `pending` */
+	uint64_t made_ns;
+	bool decided; /* the offered NEW-VIEW led to `pending` */
 	struct pending pending;
 	struct confirm confirm;
 	struct commit_certificate held; /* of active_view, the highest */

@@ -113,7 +113,21 @@ lives_spoil_idle_views(void)
 	}
 }
 
+static void
+new_view_lost(void)
+{
+	rig_open(1, false);
+	outage_end();
+	replica(1)->made = 1;
+	view_leave(0);
+	view_leave(2);
+	rig_wait(SERVICE_TICKS);
+	bool begun = replica(0)->active && replica(0)->me.view == 2;
+	CU_ASSERT(begun);
+}
+
 static const struct unit_story stories[] = {
+    {"pbft_new_view_lost", new_view_lost},
     {"lives_spoil_idle_views", lives_spoil_idle_views},
     {"pbft_view_undecidable", view_undecidable},
     {"pbft_idle_after_outage", idle_after_outage},

@@ -70,9 +70,7 @@ proposal_has_failed(const struct chain *r, uint64_t view)
 		return b != NULL &&
 		       (!b->vouched || (r->voted < view && b->justify.view < r->locked.view));
 	}
-	uint64_t wait_ns = (r->me.config.view_timeout_ns << HEARTBEAT_BACKOFF_FREE) +
-			   heartbeat_disk_wait_ns(&r->heartbeat);
-	return r->proposed == view && r->me.now_ns - r->proposed_ns >= wait_ns;
+	return r->proposed == view && heartbeat_own_is_lost(&r->heartbeat, r->proposed_ns);
 }
 
 static bool

@@ -577,7 +577,24 @@ hate_of_a_later_view_voids_none(void)
 	CU_ASSERT_EQUAL(replica(1)->me.view, 1);
 }
 
+static void
+lost_new_view_gets_no_long_timeout(void)
+{
+	hates_gather(0xc);
+	rig.cut_off = 0;
+	((struct zyzzyva *)rig.nodes[1].me)->made = 1;
+	for (uint16_t i = 0; i < 2; i++) {
+		rig_give(i, rig.nodes[2].last[ZYZZYVA_HATE]);
+		rig_give(i, rig.nodes[3].last[ZYZZYVA_HATE]);
+	}
+	for (uint16_t i = 0; i < 4; i++)
+		((struct zyzzyva *)rig.nodes[i].me)->backoff.doublings = BACKOFF_DOUBLINGS_MAX;
+	rig_wait(10 * ZYZZYVA_TICKS_PER_TIMEOUT);
+	CU_ASSERT(replica(0)->active && replica(0)->me.view == 2);
+}
+
 static const struct unit_story stories[] = {
+    {"a lost NEW-VIEW gets no long timeout", lost_new_view_gets_no_long_timeout},
     {"a hate of a later view voids none", hate_of_a_later_view_voids_none},
     {"former haters follow a leaver", former_haters_follow_a_leaver},
     {"a leaver two views ahead is followed", leaver_two_views_ahead_is_followed},

@@ -178,11 +178,22 @@ suspect(struct chain *r, uint64_t view)
 		r->suspects |= absent;
 }
 
+/* A deaf replica is not absent, but heartbeats show that it alone cannot take part. */
+static bool
+is_unable(const struct chain *r, uint16_t replica)
+{
+	const struct heartbeat *h = &r->heartbeat;
+	bool known =
+	    r->backoff.doublings > HEARTBEAT_BACKOFF_FREE && quorum_count(h->alive) >= r->me.quorum;
+	return !set_has(h->alive | h->late, replica) && (known || set_has(h->heard, replica));
+}
+
 /* Waiting for an absent leader is useless. On a timely network no correct one is absent. */
 static bool
 view_is_skipped(const struct chain *r)
 {
-	return is_suspect(r, r->view) && sync_is_absent(r, leader_of(r, r->view)) &&
+	return is_suspect(r, r->view) &&
+	       (sync_is_absent(r, leader_of(r, r->view)) || is_unable(r, leader_of(r, r->view))) &&
 	       r->candidate != r->view && r->barren <= 2U * r->me.config.faults &&
 	       !r->me.config.stable_leader;
 }

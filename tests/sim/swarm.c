@@ -542,8 +542,9 @@ swarm_drive(struct sim *sim)
 	if (sim->config->search) {
 		sim->operations = sim->oracle.asked;
 		sim_serve(sim);
-		/* In these modes a client could have needed any replica's reply. */
-		if (sim->config->protocol.byzantine)
+		/* A client could need any reply. Speculative modes act only once it retries. */
+		if (sim->config->protocol.byzantine &&
+		    (sim->config->protocol.protocol->flags & PROTOCOL_SPECULATIVE) == 0)
 			core_settle(sim);
 		obligation_await(sim);
 		trace_note(sim, "all clients are answered, and ask again");

@@ -136,31 +136,41 @@ vitals_is_deaf(const struct vitals *v, uint32_t replica, uint64_t since_ns)
 	return later >= v->me->quorum;
 }
 
+/* The peers that could lead with a far lower latency than this one; none unless it is slow. */
+static replica_set
+peers_faster(const struct vitals *v, uint64_t latency_ns)
+{
+	const struct member *me = v->me;
+	replica_set faster = 0;
+	for (uint32_t i = 0; i < me->config.replicas_count; i++) {
+		const struct vitals_peer *peer = &v->peers[i];
+		if (vitals_alive_ns(v, peer->fit_ns) > me->now_ns &&
+		    peer->disk_ns < latency_ns / SLOW_FACTOR)
+			faster |= replica_bit(i);
+	}
+	return latency_ns > me->config.view_timeout_ns / SLOW_PART ? faster : 0;
+}
+
 /* The leader's journal limits the whole service, so it resigns if a majority would do better. */
 static replica_set
 disk_judge(struct vitals *v, uint64_t latency_ns, bool leads)
 {
 	const struct member *me = v->me;
-	replica_set faster = 0;
 	v->disk_due_ns = 0;
 	v->disk_pending = 0;
 	v->disk_ns = v->disk_replaced ? latency_ns : v->disk_ns + latency_ns / 4 - v->disk_ns / 4;
 	v->disk_replaced = false;
-	for (uint32_t i = 0; i < me->config.replicas_count; i++) {
-		const struct vitals_peer *peer = &v->peers[i];
-		if (vitals_alive_ns(v, peer->fit_ns) > me->now_ns &&
-		    peer->disk_ns < v->disk_ns / SLOW_FACTOR)
-			faster |= replica_bit(i);
-	}
-	if (!leads || !vitals_disk_is_slow(v) || quorum_count(faster) < me->quorum) {
+	replica_set faster = peers_faster(v, v->disk_ns);
+	if (!leads || quorum_count(faster) < me->quorum) {
 		v->slow_ns = 0;
 		return 0;
 	}
 	if (v->slow_ns == 0)
 		v->slow_ns = me->now_ns;
 	uint64_t wait_ns = SLOW_TIMEOUTS * me->config.view_timeout_ns << v->resignations;
-	if (me->now_ns - v->slow_ns < wait_ns || latency_ns < v->disk_ns ||
-	    !RULE(CFT_SLOW_DISK_LEADS))
+	/* One outlier keeps the mean high for long, so this sample must be slow too. */
+	bool recovered = quorum_count(peers_faster(v, latency_ns)) < me->quorum;
+	if (me->now_ns - v->slow_ns < wait_ns || recovered || !RULE(CFT_SLOW_DISK_LEADS))
 		return 0;
 	v->resignations += v->resignations < RESIGNATIONS_MAX;
 	v->slow_ns = 0;

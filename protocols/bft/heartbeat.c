@@ -136,11 +136,18 @@ static bool
 sender_is_unable(const struct heartbeat *h, const struct message_header *header)
 {
 	uint32_t fast = 0;
-	for (replica_set left = h->alive & ~replica_bit(header->sender); left != 0;
-	     left &= left - 1)
-		fast +=
-		    h->disk_ns[set_first(left)] <= h->me->config.view_timeout_ns / SILENCE_WRITES;
-	bool deaf = (header->view & FLAG_WAITS) != 0 && fast >= h->me->quorum;
+	bool slow = false;
+	for (replica_set left = (h->alive | h->late) & ~replica_bit(header->sender); left != 0;
+	     left &= left - 1) {
+		uint32_t i = set_first(left);
+		if (h->disk_ns[i] > h->me->config.view_timeout_ns / SILENCE_WRITES)
+			slow = true;
+		else
+			fast += set_has(h->alive, i);
+	}
+	/* It may need a disk that is still slow, since f of the fast replicas may shun it. */
+	bool excused = slow && fast + 1 < h->me->quorum + h->me->config.faults;
+	bool deaf = (header->view & FLAG_WAITS) != 0 && !excused && fast >= h->me->quorum;
 	return deaf || (header->view & FLAG_UNABLE) != 0;
 }
 

@@ -16,7 +16,7 @@ enum {
 	TIMEOUT_NS = 16 * TICK_NS,
 	WRITE_NS = 15 * TIMEOUT_NS, /* the limit in docs/operating/durability.md */
 	PATIENCE_TIMEOUTS = 3000,
-	HELD_MAX = 8192,
+	HELD_MAX = 32768,
 	UNABLE = 1 << 1, /* a flag of heartbeats */
 };
 
@@ -32,7 +32,7 @@ static struct {
 static void
 packet_give(const struct packet *p, replica_set to)
 {
-	for (to &= p->to & ~replica_bit(LIAR); to != 0; to &= to - 1)
+	for (to &= p->to & ~rig.cut_off; to != 0; to &= to - 1)
 		node_hear(&rig.nodes[set_first(to)], p, set_first(to) == p->from);
 }
 
@@ -59,8 +59,10 @@ static void
 tick_pass(void)
 {
 	rig.now_ns += TICK_NS;
-	for (uint32_t i = LIAR + 1; i < rig.config.replicas_count; i++)
-		node_work(&rig.nodes[i]);
+	for (uint32_t i = 0; i < rig.config.replicas_count; i++) {
+		if (!set_has(rig.cut_off, i))
+			node_work(&rig.nodes[i]);
+	}
 	while (true) {
 		disk_write();
 		if (rig.delivered != rig.queued) {
@@ -141,10 +143,31 @@ liar_replays_heartbeats(void)
 	write_is_executed(1000000, true);
 }
 
+static void
+liars_shun_each_leader(void)
+{
+	rig_open(2, true);
+	disk.synced_ns = disk.count = disk.released = 0;
+	rig.cut_off = replica_bit(LIAR) | replica_bit(6);
+	const struct member *peer = rig.nodes[PEER].me;
+	rig_request(peer->everybody & ~rig.cut_off);
+	while (rig.now_ns / TIMEOUT_NS < PATIENCE_TIMEOUTS && rig.nodes[PEER].written == 0) {
+		struct draft beat = {.type = RIG_HEARTBEAT, .view = rig.now_ns << 8};
+		for (replica_set left = rig.cut_off; left != 0; left &= left - 1) {
+			struct packet p = packet_forge((uint16_t)set_first(left), beat);
+			p.to = peer->everybody;
+			packet_give(&p, ~replica_bit(bft_primary(&peer->config, 0, peer->view)));
+		}
+		tick_pass();
+	}
+	CU_ASSERT_NOT_EQUAL(rig.nodes[PEER].written, 0);
+}
+
 static const struct unit_story stories[] = {
     {"a slow disk is waited for although a prompt liar seems to stand in", liar_withholds_votes},
     {"and although that liar has left every view", liar_leaves_every_view},
     {"and although it replays an old heartbeat during each write", liar_replays_heartbeats},
+    {"and although two liars are heard by all but the leader", liars_shun_each_leader},
 };
 
 #endif

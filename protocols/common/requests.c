@@ -712,9 +712,14 @@ requests_spread(struct requests *q, struct outbox *out)
 	    q->me->now_ns - q->head_ns <= timeout_ns ||
 	    q->me->now_ns - q->spread_ns < timeout_ns / 2 || !RULE(BFT_UNREMINDED))
 		return false;
+	q->spreads = q->spread_ns <= q->head_ns ? 0 : q->spreads + 1;
 	q->spread_ns = q->me->now_ns;
 	q->repeated = false;
-	outbox_relay(out, outbox_send(out, others), pool_request(&q->pool, q->pool.first - 1));
+	/* The oldest may be authentic only here, so every second turn goes round the pool. */
+	uint32_t at = q->pool.first;
+	for (uint32_t i = q->spreads % 2 == 0 ? q->spreads / 2 % q->pool.count : 0; i > 0; i--)
+		at = q->pool.cells[at - 1].next;
+	outbox_relay(out, outbox_send(out, others), pool_request(&q->pool, at - 1));
 	return true;
 }
 

@@ -91,6 +91,32 @@ is_known_to_all(const struct chain *r, const struct message_header *request)
 	return (request->view & BFT_TO_ALL) != 0 && !r->me.config.stable_leader;
 }
 
+/* Its own timeout has passed, or is ruled out by its vote, and too few others have timed out. */
+static bool
+waits_alone(const struct chain *r)
+{
+	uint32_t count = 0;
+	for (uint32_t i = 0; i < r->me.config.replicas_count; i++)
+		count += r->timeouts[i].present && r->timeouts[i].entry.header.view >= r->view;
+	bool spoken = r->given_up >= r->view || (has_final_votes(r) && r->voted == r->view);
+	/* Liars may have shown their TIMEOUTs to this replica alone. */
+	return spoken && count <= 2U * r->me.config.faults;
+}
+
+/* The oldest requests may be authentic only here, and so wake nobody. True: this one was sent. */
+static bool
+request_spread(struct chain *r, uint16_t client, struct outbox *out)
+{
+	struct pool *pool = &r->requests.pool;
+	uint32_t at = requests_client(&r->requests, client)->cell;
+	if (at == 0 || member_others(&r->me) == 0 || !waits_alone(r) ||
+	    r->me.now_ns - pool->cells[at - 1].relayed_ns < r->me.config.view_timeout_ns / 2)
+		return false;
+	pool->cells[at - 1].relayed_ns = r->me.now_ns;
+	outbox_relay(out, outbox_send(out, member_others(&r->me)), pool_request(pool, at - 1));
+	return true;
+}
+
 void
 propose_on_request(struct chain *r, const struct message *m, struct outbox *out)
 {
@@ -102,6 +128,9 @@ propose_on_request(struct chain *r, const struct message *m, struct outbox *out)
 	const struct pool *pool = &r->requests.pool;
 	uint32_t before = pool->last;
 	requests_take(&r->requests, m, to, out);
+	if (r->stuck_ticks > 2 * CHAIN_TICKS_PER_TIMEOUT && RULE(CHAIN_WAITS_ALONE) &&
+	    request_spread(r, m->header->sender, out))
+		return;
 	bool kept = pool->last != before && pool->last != 0;
 	if (!kept || to != own_bit(r))
 		return;
@@ -136,18 +165,6 @@ static bool
 requests_may_be_large(const struct chain *r)
 {
 	return r->me.config.request_size_max > ENVELOPE_SIZE_MIN;
-}
-
-/* Its own timeout has passed, or is ruled out by its vote, and too few others have timed out. */
-static bool
-waits_alone(const struct chain *r)
-{
-	uint32_t count = 0;
-	for (uint32_t i = 0; i < r->me.config.replicas_count; i++)
-		count += r->timeouts[i].present && r->timeouts[i].entry.header.view >= r->view;
-	bool spoken = r->given_up >= r->view || (has_final_votes(r) && r->voted == r->view);
-	/* Liars may have shown their TIMEOUTs to this replica alone. */
-	return spoken && count <= 2U * r->me.config.faults;
 }
 
 static void

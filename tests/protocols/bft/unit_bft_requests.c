@@ -605,7 +605,27 @@ each_arrival_is_spread_once(void)
 	close_replica();
 }
 
+static void
+every_request_comes_to_be_spread(void)
+{
+	struct message_header h = {.size = sizeof(h), .seq = 1, .proof = PROOF_VECTOR};
+	const struct message m = {.header = &h, .body = (const void *)&h};
+	uint32_t spread = 0;
+	open_replica(1);
+	for (uint32_t i = 0; i < 8; i++) {
+		out_clear();
+		h.sender = (uint16_t)(i % 3);
+		requests_take(&rig.requests, &m, 0, &rig.out);
+		rig.me.now_ns += 2ull * TIMEOUT_NS;
+		if (requests_spread(&rig.requests, &rig.out))
+			spread |= 1u << rig.out.sends[0].header->sender;
+	}
+	CU_ASSERT_EQUAL(spread, 7);
+	close_replica();
+}
+
 static const struct unit_story stories[] = {
+    {"every request comes to be spread", every_request_comes_to_be_spread},
     {"each arrival is spread once", each_arrival_is_spread_once},
     {"the time is written and judged", time_is_written_and_judged},
     {"a leader is reminded of the oldest", leader_is_reminded},

@@ -400,7 +400,35 @@ the_rest_stays_where_nobody_has_room(void)
 	shut();
 }
 
+/* Client 0's MACs hold only here, so its request wakes nobody. Client 1 reaches nobody else. */
+static void
+a_bad_request_hides_no_other(void)
+{
+	replica_set told = 0;
+	open_at(1, 1);
+	r->me.config.request_size_max = ENVELOPE_SIZE_MIN + 1;
+	r->given_up = r->voted = VIEW;
+	for (uint32_t i = 0; i < 16; i++) {
+		struct message_header h = {
+		    .type = MESSAGE_REQUEST, .size = sizeof(h), .sender = i > 0, .seq = 1};
+		struct message m = {.header = &h, .body = (const uint8_t *)(&h + 1)};
+		r->me.now_ns += TIMEOUT_NS / 2;
+		r->stuck_ticks += CHAIN_TICKS_PER_TIMEOUT / 2;
+		out.sends_count = 0;
+		if (i % 2 == 0)
+			propose_on_request(r, &m, &out);
+		else
+			propose_repair(r, &out);
+		if (out.sends_count > 0 && out.sends[0].header->sender == 1)
+			told |= out.sends[0].to;
+	}
+	CU_ASSERT_EQUAL(r->requests.pool.unordered, 2);
+	CU_ASSERT(told == member_others(&r->me));
+	shut();
+}
+
 static const struct unit_story stories[] = {
+    {"a bad request hides no other", a_bad_request_hides_no_other},
     {"the last of a view is spare", the_last_of_a_view_is_spare},
     {"nobody is spare where views fail", nobody_is_spare_where_views_fail},
     {"one block is unproven at a time", one_block_is_unproven_at_a_time},

@@ -162,8 +162,11 @@ resume(struct minbft *r, struct outbox *out)
 	struct resume said = {.slot = r->checkpoints.stable};
 	const struct start *start = minbft_log_start(r, r->said.change);
 	uint64_t view = r->said.change;
+	/* One RESUME is part of a view's cost. The checkpoint that frees values may need its vote.
+	 */
+	bool first = start != NULL && r->said.slot == start->slot;
 	bool goes_on = minbft_active(r) && view >= r->floor && r->said.slot < said.slot &&
-		       minbft_budget_is_freed(r, &r->streams[r->me.config.self].base);
+		       (first || minbft_budget_is_freed(r, &r->streams[r->me.config.self].base));
 	bool enters = !minbft_active(r) && view == r->floor && start != NULL && start->from == view;
 	if ((!goes_on && !enters) || minbft_primary(r, view) == r->me.config.self)
 		return false;

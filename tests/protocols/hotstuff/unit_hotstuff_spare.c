@@ -427,7 +427,22 @@ a_bad_request_hides_no_other(void)
 	shut();
 }
 
+/* The next leader may have died, and nobody else has the request. */
+static void
+a_lone_timeout_wakes_all(void)
+{
+	const struct message_header h = {.type = MESSAGE_REQUEST, .size = sizeof(h), .seq = 1};
+	open_at(1, 3);
+	r->given_up = r->voted = VIEW;
+	propose_on_request(r, &(struct message){.header = &h, .body = (const uint8_t *)&h}, &out);
+	out.sends_count = 0;
+	propose_repair(r, &out);
+	CU_ASSERT(out.sends_count == 1 && out.sends[0].to == member_others(&r->me));
+	shut();
+}
+
 static const struct unit_story stories[] = {
+    {"a lone timeout wakes all", a_lone_timeout_wakes_all},
     {"a bad request hides no other", a_bad_request_hides_no_other},
     {"the last of a view is spare", the_last_of_a_view_is_spare},
     {"nobody is spare where views fail", nobody_is_spare_where_views_fail},

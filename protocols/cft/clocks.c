@@ -11,6 +11,7 @@ enum {
 	DRIFT_US = 50000,  /* a local step this long calls for a new probe */
 	PROBE_NS = 1000000000,
 	KEEP_PROBES = 8, /* periods for which a precise reading is preferred to a slow one */
+	OLD_PROBES = 16, /* periods after which a reading only breaks ties */
 	RETRIES_PER_TIMEOUT = 16,
 	TIES_PER_TIMEOUT = 4,
 };
@@ -25,8 +26,10 @@ distance(uint64_t a, uint64_t b)
 static bool
 is_fresh(const struct clocks *c, uint32_t replica)
 {
-	return set_has(c->known, replica) &&
-	       distance(c->readings[replica].own_offset_us, c->offset_us) <= STALE_US;
+	const struct clocks_reading *r = &c->readings[replica];
+	uint64_t old_ns = r->sent_ns + r->round_trip_us * 1000 + (uint64_t)OLD_PROBES * PROBE_NS;
+	return set_has(c->known, replica) && c->now_ns < old_ns &&
+	       distance(r->own_offset_us, c->offset_us) <= STALE_US;
 }
 
 /* A delay changes no verdict: it neither refutes a clock nor confirms one that was found wrong. */

@@ -260,7 +260,30 @@ old_reading_follows_a_jump(void)
 	    .settings = {.view_timeout_ns = 100 * MS}});
 }
 
+/* Only one clock is wrong at a time, and never the proposer's. */
+static void
+dead_clock_has_no_vote(void)
+{
+	static const char *const modes[] = {"vr", "raft", "nopaxos"};
+	struct fault planned[] = {
+	    during(FAULT_WALL_CLOCK, R(2), 400 * MS, 3000 * MS),
+	    during(FAULT_CRASH, R(2), 2500 * MS, FAULT_NEVER),
+	    during(FAULT_WALL_CLOCK, R(1), 22000 * MS, FAULT_NEVER),
+	};
+	planned[0].amount = DAY_US;
+	planned[2].amount = DAY_US / 24;
+	for (uint32_t i = 0; i < 3; i++)
+		tell((struct scenario){.story = "a dead clock has no vote",
+		    .mode = modes[i],
+		    .timed = true,
+		    .horizon_ns = 26000 * MS,
+		    .operations = 100,
+		    PLANNED(planned),
+		    .settings = {.view_timeout_ns = 100 * MS}});
+}
+
 static const struct unit_story stories[] = {
+    STORY(dead_clock_has_no_vote),
     STORY(old_reading_follows_a_jump),
     STORY(old_tick_confirms_no_clock),
     STORY(late_answer_confirms_no_clock),

@@ -432,7 +432,7 @@ static void
 a_lone_timeout_wakes_all(void)
 {
 	const struct message_header h = {.type = MESSAGE_REQUEST, .size = sizeof(h), .seq = 1};
-	open_at(1, 3);
+	open_at(3, 1);
 	r->given_up = r->voted = VIEW;
 	propose_on_request(r, &(struct message){.header = &h, .body = (const uint8_t *)&h}, &out);
 	out.sends_count = 0;

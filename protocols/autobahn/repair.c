@@ -49,8 +49,10 @@ autobahn_tick(struct autobahn *r, struct outbox *out)
 		    r->me.now_ns - r->peers[i].heard_ns > config->view_timeout_ns)
 			r->absent |= replica_bit(i);
 	}
-	r->slow =
-	    column_at_least(COLUMN_OF(r->peers, slow_ns, config->replicas_count), r->me.now_ns + 1);
+	/* A liar can make others look slow. At most f are skipped, so the latest verdicts count. */
+	struct column ends = COLUMN_OF(r->peers, slow_ns, config->replicas_count);
+	uint64_t past_ns = column_reached_by(ends, quorum_weak(config->faults));
+	r->slow = column_at_least(ends, max_u64(past_ns, r->me.now_ns) + 1);
 	heartbeat_tick(&r->heartbeat,
 	    &(struct heartbeat_status){0, r->recovering, r->committed != r->tick_committed}, out);
 	r->tick_committed = r->committed;

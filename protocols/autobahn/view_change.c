@@ -33,8 +33,9 @@ leader_judge(struct autobahn *r, const struct instance *in)
 	r->advanced_ns = lowest ? r->me.now_ns : r->advanced_ns;
 	if (set_has(skipped_of(r), leader))
 		return;
+	uint64_t taken_ns = views_failed(r, in) > 0 ? in->failed_ns : r->me.now_ns - since_ns;
 	/* One outage makes no leader slow. */
-	uint64_t taken_ns = min_u64(r->me.now_ns - since_ns, config->view_timeout_ns / 2);
+	taken_ns = min_u64(taken_ns, config->view_timeout_ns / 2);
 	peer->slot_ns += taken_ns / 4 - peer->slot_ns / 4;
 	uint64_t usual_ns = column_reached_by(
 	    COLUMN_OF(r->peers, slot_ns, config->replicas_count), quorum_weak(config->faults));
@@ -130,6 +131,8 @@ autobahn_enter(struct autobahn *r, struct instance *in, uint64_t view)
 {
 	if (view <= in->view)
 		return;
+	if (views_failed(r, in) == 0 && in->waiting_ns != TIME_NEVER)
+		in->failed_ns = r->me.now_ns - in->waiting_ns;
 	in->view = view;
 	if (in->early.view == view) {
 		value_copy(&in->proposal, &in->early);

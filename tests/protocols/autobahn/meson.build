@@ -9,3 +9,6 @@ attacked_modes += ['autobahn']
 test('autobahn_slow_leader', sim_here,
   args: ['-m', 'autobahn', '--faults', 'attacks', '--seed', '24'],
   suite: ['sim', 'simulated'], timeout: 300, env: untouched)
+# An equivocator's turns run into the timeout.
+test('autobahn_failed_turns', sim_here, args: ['--replay', files('failed_turns.schedule')],
+  suite: ['sim', 'simulated'], timeout: 300, env: untouched)

@@ -245,7 +245,7 @@ step_down(void *self, uint16_t successor)
 
 DISPATCH_GETTER(struct zyzzyva, uint64_t, log_view, r->active_view);
 DISPATCH_GETTER(struct zyzzyva, enum machine_lack, lacks, r->active ? LACKS_NOTHING : LACKS_LEADER);
-DISPATCH_GETTER(struct zyzzyva, bool, recovering, r->resumed ? r->returning : r->silent);
+DISPATCH_GETTER(struct zyzzyva, bool, recovering, r->returning);
 
 DISPATCH_FIGURES(struct zyzzyva, figures, GAUGE("view", me.view), GAUGE("stable", stable),
     GAUGE("executed_seq", executed), GAUGE("committed", certified),

@@ -593,7 +593,22 @@ lost_new_view_gets_no_long_timeout(void)
 	CU_ASSERT(replica(0)->active && replica(0)->me.view == 2);
 }
 
+/* Only the announcement waits for the disk. Before it, a power cut undoes the recovery. */
+static void
+recovery_lasts_until_announced(void)
+{
+	rig_open(1, true);
+	rig_start(3, true);
+	struct zyzzyva *r = (struct zyzzyva *)rig.nodes[3].me;
+	r->silent = r->active = false;
+	CU_ASSERT_TRUE(zyzzyva_replica.recovering(r));
+	r->active = true;
+	rejoin_check(r, outbox_open(&rig.nodes[3]));
+	CU_ASSERT_FALSE(zyzzyva_replica.recovering(r));
+}
+
 static const struct unit_story stories[] = {
+    {"a recovery lasts until it is announced", recovery_lasts_until_announced},
     {"a lost NEW-VIEW gets no long timeout", lost_new_view_gets_no_long_timeout},
     {"a hate of a later view voids none", hate_of_a_later_view_voids_none},
     {"former haters follow a leaver", former_haters_follow_a_leaver},

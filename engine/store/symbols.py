@@ -27,7 +27,7 @@ ALLOWED_IN = {
     "engine_store_script_elementary_v3": """acosf128 asinf128 atan2f128 atanf128 cosf128 coshf128
         expf128 log10f128 logf128 powf128 sinf128 sinhf128 tanf128 tanhf128""",
     "engine_store_script_sandbox": "newlocale uselocale",
-    "engine_apps_app_file": "dlerror dlopen dlsym fprintf stderr",
+    "engine_apps_app_file": "dlerror dlmopen dlopen dlsym fprintf stderr",
     # Scripts reach only strtoul, with base 16, and only for a text that is refused afterwards.
     "lua": """exit fclose feof ferror fopen fprintf fputc fputs fread freopen fwrite getc realloc
         stderr stdin stdout strerror strtoul ungetc vfprintf""",

@@ -151,6 +151,17 @@ clocks_update(struct clocks *c, const struct event *event, struct outbox *out)
 }
 
 void
+clocks_resume(struct clocks *c)
+{
+	for (uint32_t i = 0; i < c->config->replicas_count; i++) {
+		if (!is_fresh(c, i))
+			c->known &= ~replica_bit(i);
+	}
+	c->probe_ns = 0;
+	c->settled = false;
+}
+
+void
 clocks_probed(struct clocks *c)
 {
 	c->probe_offset_us = c->offset_us;

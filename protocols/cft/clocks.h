@@ -51,6 +51,9 @@ clocks_own_is_right(const struct clocks *c)
 	return c->settled && c->correction_us == 0;
 }
 
+/* After a time without answers, in which old readings could not follow the confirmed clock. */
+void clocks_resume(struct clocks *c);
+
 /* The owner is sending a probe to all replicas. */
 void clocks_probed(struct clocks *c);
 

@@ -207,8 +207,7 @@ session_begin(struct sequencer *s, uint64_t session, uint64_t batch_count_max, s
 		s->session = session;
 		s->number = 0;
 		s->sessions++;
-		s->clocks.probe_ns = 0;
-		s->clocks.settled = false; /* nobody answers the probes of a past session */
+		clocks_resume(&s->clocks); /* nobody answers the probes of a past session */
 		outbox_note(out, "numbers the requests of view %lu", session, 0, 0);
 	}
 	stamped(s, MESSAGE_TICK, 0, out);

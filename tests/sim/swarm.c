@@ -94,7 +94,7 @@ cue_offer(enum fault_cue cue, bool given, uint16_t actor)
 
 /*
  * One replica has to get a request executed. But a client that has missed the replies of the others
- * must be able to ask them, so its links return once that replica answers.
+ * must be able to ask them, so its links return once that replica answers, and its wait restarts.
  */
 static void
 client_links_restore(struct sim *sim)
@@ -102,8 +102,10 @@ client_links_restore(struct sim *sim)
 	for (uint32_t i = 0; i < sim->active_count; i++) {
 		const struct fault *f = &sim->schedule.list[sim->active[i]];
 		if (f->kind == FAULT_ONE_WAY &&
-		    f->to == (set_below(sim->replicas_count) & ~play.reached))
+		    f->to == (set_below(sim->replicas_count) & ~play.reached)) {
 			sim_fault_end(sim, sim->active[i]);
+			sim->service.current_ns = sim->service.ready_ns = sim->now_ns;
+		}
 	}
 }
 

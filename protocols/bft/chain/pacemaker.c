@@ -183,9 +183,10 @@ static bool
 is_unable(const struct chain *r, uint16_t replica)
 {
 	const struct heartbeat *h = &r->heartbeat;
-	bool known =
-	    r->backoff.doublings > HEARTBEAT_BACKOFF_FREE && quorum_count(h->alive) >= r->me.quorum;
-	return !set_has(h->alive | h->late, replica) && (known || set_has(h->heard, replica));
+	bool beats =
+	    r->backoff.doublings > (set_has(h->heard, replica) ? 0 : HEARTBEAT_BACKOFF_FREE);
+	return beats && !set_has(h->alive | h->late, replica) &&
+	       quorum_count(h->alive) >= r->me.quorum;
 }
 
 /* Waiting for an absent leader is useless. On a timely network no correct one is absent. */

@@ -56,7 +56,7 @@ bound_sequenced(struct oracle *o, uint16_t node, const struct message *m)
 
 /* A majority names the same view and slot, or one reply is final. */
 void
-sealed_nopaxos(struct sim_node *node, const struct send *send)
+sealed_numbered(struct sim_node *node, const struct send *send)
 {
 	const struct message_header *h = send->header;
 	uint16_t n = node->sim->replicas_count;
@@ -71,7 +71,7 @@ sealed_nopaxos(struct sim_node *node, const struct send *send)
 
 /* A later view may fill an uncommitted no-op, so no result may rest on one. */
 void
-state_nopaxos(struct sim_node *node, uint16_t instance, bool opened)
+state_numbered(struct sim_node *node, uint16_t instance, bool opened)
 {
 	const struct vr *r = node_machine(node, instance);
 	uint32_t size = 0;

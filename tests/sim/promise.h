@@ -80,7 +80,7 @@ void answer_judge(struct oracle *o, uint32_t slot);
 void sealed_byzantine(struct sim_node *node, const struct send *send);
 /* A majority has sent something since the client asked. */
 void sealed_majority(struct sim_node *node, const struct send *send);
-void sealed_nopaxos(struct sim_node *node, const struct send *send);
+void sealed_numbered(struct sim_node *node, const struct send *send);
 void sealed_pbft(struct sim_node *node, const struct send *send);
 void sealed_zyzzyva(struct sim_node *node, const struct send *send);
 
@@ -115,7 +115,7 @@ void bound_hotstuff2(struct oracle *o, uint16_t node, const struct message *m);
 void bound_sequenced(struct oracle *o, uint16_t node, const struct message *m);
 /* The last slot that it has acknowledged (ABOUT_PREPARED) or voted in (ABOUT_PREPARED_LAST). */
 uint64_t promised_raise(struct sim_node *node, uint32_t what, uint64_t view, uint64_t seq);
-void state_nopaxos(struct sim_node *node, uint16_t instance, bool opened);
+void state_numbered(struct sim_node *node, uint16_t instance, bool opened);
 void bound_speculative(struct oracle *o, uint16_t node, const struct message *m);
 void state_speculative(struct sim_node *node, uint16_t instance, bool opened);
 void bound_fastpaxos(struct oracle *o, uint16_t node, const struct message *m);

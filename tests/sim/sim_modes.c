@@ -40,7 +40,7 @@ static const struct sim_hooks hooks[] = {
 	sealed_byzantine},
     {"vr", NULL, bound_vr, NULL, state_vr, NULL, NULL, sealed_majority},
     {"raft", NULL, bound_raft, NULL, state_raft, NULL, NULL, sealed_majority},
-    {"nopaxos", NULL, bound_sequenced, NULL, state_nopaxos, NULL, NULL, sealed_nopaxos},
+    {"nopaxos", NULL, bound_sequenced, NULL, state_numbered, NULL, NULL, sealed_numbered},
     {"specpaxos", NULL, bound_speculative, NULL, state_speculative, NULL, NULL, NULL},
     {"fastpaxos", NULL, bound_fastpaxos, NULL, state_fastpaxos, NULL, NULL, NULL},
     {"neobft", NULL, bound_neobft, &neobft_lies, state_neobft, follow_neobft, NULL,

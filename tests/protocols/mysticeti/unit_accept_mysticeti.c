@@ -17,7 +17,7 @@ static void
 votes_give(const char *peers, char name, uint64_t round, enum mysticeti_level level)
 {
 	for (; *peers != '\0'; peers++)
-		vote_give(*peers, name, round, (struct mysticeti_vote){.level = level});
+		vote_give(*peers, name, round, (struct mysticeti_vote){.level = (uint16_t)level});
 }
 
 static void

@@ -18,6 +18,7 @@ protocol_scenarios += {
   'scenarios_zyzzyva_restarts': files('unit_scenarios_zyzzyva_restarts.c'),
 }
 protocol_mutants += {
+  'mutants_zyzzyva_idle': files('unit_zyzzyva_idle.c'),
   'mutants_zyzzyva': files('unit_mutants_zyzzyva.c'),
 }
 # The suite decides where sessions are stored.

@@ -563,8 +563,8 @@ leaver_two_views_ahead_is_followed(void)
 	leaver_is_needed(3, 1);
 }
 
-static void
-hate_of_a_later_view_voids_none(void)
+static uint64_t
+view_after_mixed_hates(void)
 {
 	hates_gather(0xc);
 	const struct draft later = {
@@ -574,7 +574,18 @@ hate_of_a_later_view_voids_none(void)
 	rig_wait(4 * ZYZZYVA_TICKS_PER_TIMEOUT);
 	rig_give(1, rig.nodes[2].last[ZYZZYVA_HATE]);
 	rig_give(1, rig.nodes[3].last[ZYZZYVA_HATE]);
-	CU_ASSERT_EQUAL(replica(1)->me.view, 1);
+	return replica(1)->me.view;
+}
+
+static void
+hate_of_a_later_view_voids_none(void)
+{
+	CU_ASSERT_EQUAL(view_after_mixed_hates(), 1);
+#ifdef BFT_MUTANTS
+	bft_mutant = ZYZZYVA_HATES_OUTDONE;
+	CU_ASSERT_EQUAL(view_after_mixed_hates(), 0);
+	bft_mutant = BFT_RIGHT;
+#endif
 }
 
 static void

@@ -45,6 +45,7 @@ question(const struct vitals *v, enum vitals_kind kind)
 {
 	return (struct vitals_probe){
 	    .clock = {.nonce = v->me->config.nonce, .sent_ns = v->me->now_ns},
+	    .value = v->me->view + 1,
 	    .kind = kind,
 	    .timed = v->timed,
 	};

@@ -23,7 +23,7 @@ enum vitals_kind {
 struct vitals_probe {
 	struct clocks_answer clock;
 	uint64_t disk_ns; /* ANSWER: the sender's mean disk latency */
-	uint64_t value;	  /* ANSWER: 1 if the sender abstains; else for the owner's kinds */
+	uint64_t value;	  /* ASK: 1 + the sender's view, or 0; ANSWER: 1 if it abstains */
 	uint32_t kind;
 	uint16_t timed; /* ASK: clients use the agreed time */
 	uint16_t fit;	/* ANSWER: the sender could lead */

@@ -41,9 +41,17 @@ void
 vr_probe_on_message(struct vr *r, const struct event *event, struct outbox *out)
 {
 	const struct message *m = event->message;
-	const struct vitals_role role = {.leads = r->active && vr_leads(r), .fit = is_fit(r)};
 	struct vitals_probe probe;
 	memcpy(&probe, m->body, sizeof(probe));
+	/*
+	 * A backup that missed a view change must not wait long for its former primary. On a slow
+	 * network most probes are of past views, so nobody else calls itself unfit.
+	 */
+	bool outdated =
+	    probe.value != 0 && probe.value <= r->me.view && r->active && !vr_leads(r) &&
+	    bft_primary(&r->me.config, r->me.config.instance, probe.value - 1) == r->me.config.self;
+	const struct vitals_role role = {
+	    .leads = r->active && vr_leads(r), .fit = is_fit(r) && !outdated};
 	switch (probe.kind) {
 	case PROBE_KEPT:
 		if (probe.value == r->apply.fetching)

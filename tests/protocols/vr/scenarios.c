@@ -780,7 +780,47 @@ power_cut_after_reads_alone(void)
 		    .optional = true}}});
 }
 
+static bool
+is_no_probe(struct sim *sim, const struct message_header *h, uint16_t to)
+{
+	(void)sim;
+	(void)to;
+	return h->type != VR_PROBE;
+}
+
+static bool
+answers_unfit(struct sim *sim, const struct message_header *h, uint16_t to)
+{
+	const struct vitals_probe *probe = (const void *)(h + 1);
+	return probe->kind == VITALS_ANSWER && probe->fit == 0 &&
+	       scenario_figure(sim, to, "view") < scenario_figure(sim, h->sender, "view");
+}
+
+/* Otherwise the backup would give it the whole timeout of an outage. */
+static void
+former_primary_is_not_fit(void)
+{
+	tell((struct scenario){
+	    .story = "a backup that missed a view change probes its former primary",
+	    .mode = "vr",
+	    .timed = true,
+	    .horizon_ns = 2500 * MS,
+	    .rules = {
+		{.type = VR_PREPARE,
+		    .view = SCENARIO_IS(0),
+		    .at_ns = 100 * MS,
+		    .act = SCENARIO_DROP},
+		{.to = R(2), .at_ns = 100 * MS, .like = is_no_probe, .act = SCENARIO_DROP},
+		{.type = VR_PROBE,
+		    .from = R(0),
+		    .to = R(2),
+		    .at_ns = 900 * MS,
+		    .like = answers_unfit},
+	    }});
+}
+
 static const struct unit_story stories[] = {
+    STORY(former_primary_is_not_fit),
     STORY(late_recovery),
     STORY(late_recovery_stalls_no_majority),
     STORY(idle_recovery_replaces_a_dead_primary),

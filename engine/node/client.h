@@ -97,6 +97,7 @@ struct client {
 	struct patience patience;
 	double interval_ns; /* open loop */
 	double next_start_ns;
+	uint32_t commands_unanswered; /* of a front end that stops: its connections' operations */
 	struct client_counters counters;
 	struct histogram latency; /* of measured operations */
 };

@@ -531,7 +531,7 @@ frames_fetch(struct endpoint *e, uint32_t count_max)
 static inline uint8_t *
 frame_open(struct endpoint *e, struct rte_mbuf **held, uint32_t *size)
 {
-	uint8_t *data;
+	uint8_t *data = NULL;
 	enum frame_error error = FRAME_OK;
 	if (!e->queue.in_process || !frame_noted(*held, e->udp_port, &data, size))
 		error = frame_parse(*held, e->udp_port, &data, size);

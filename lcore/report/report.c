@@ -174,7 +174,9 @@ report_make(struct report *r, const struct cluster *c, const char *eal_line)
 		if (node->is_replica)
 			continue;
 		r->retransmissions += s->config.machine->retransmissions(s->machines[0]);
-		r->unanswered += node->client->slots_count - node->client->idle_count;
+		r->unanswered += node->listen != NULL
+				     ? node->client->commands_unanswered
+				     : node->client->slots_count - node->client->idle_count;
 		histogram_merge(&r->latency, &node->client->latency);
 	}
 	r->errors = r->unanswered + r->totals.wrong + r->totals.lost + r->totals.refused;

@@ -30,7 +30,7 @@ import free_ports
 
 CASES = ["endpoints,vr", "stuck,unreplicated", "quorum_and_disks,vr", "old_copy_is_live,vr",
          "sequencer_lost,nopaxos", "hands_over,vr", "hands_over,pbft", "stop_together,vr",
-         "member_disks,raft,uring", "member_disks,vr,threads"]
+         "stop_last,vr", "member_disks,raft,uring", "member_disks,vr,threads"]
 ports: dict[str, int] = {}
 
 
@@ -294,7 +294,22 @@ def stop_together(folder: Path, mode: str) -> None:
     assert store.cli("get", "n") == "201"
 
 
+def stop_last(folder: Path, mode: str) -> None:
+    """A front end fails for its clients' unanswered commands, but not for its own probes."""
+    for commands in 0, 1:
+        store = Switched(folder / str(commands), mode)
+        names = start_all(store)
+        assert store.cli("set", "n", "1") == "OK"
+        store.terminate(*names[:-1])
+        with socket.create_connection(("127.0.0.1", store.port)) as link:
+            link.sendall(b"SET n 2\r\n" * commands)
+            assert "used_memory" in store.cli("info")
+            store.signal(signal.SIGTERM, "c0")
+            assert store.processes["c0"].wait(PATIENCE_S) == commands
+        assert re.findall(r"(\d+) commands have none", store.log("c0")) == ["1"] * commands
+
+
 if __name__ == "__main__":
     stories.main([endpoints, stuck, quorum_and_disks, old_copy_is_live, sequencer_lost, hands_over,
-                  stop_together, member_disks],
+                  stop_together, stop_last, member_disks],
                  cases=CASES)

@@ -495,6 +495,17 @@ rate_sample(struct listen *l)
 	s->rate_ns = l->now_ns;
 }
 
+/* Leaves out the front end's own operations, such as probes: no client misses their answers. */
+static uint32_t
+commands_unanswered(const struct listen *l)
+{
+	uint32_t count = l->waiting_count + l->clients.queries_count;
+	for (const struct caller_slot *slot = TAILQ_FIRST(&l->caller.outstanding); slot != NULL;
+	     slot = TAILQ_NEXT(slot, link))
+		count += slot->token < LISTEN_SYSTEM_TOKEN;
+	return count;
+}
+
 uint32_t
 listen_run(struct listen *l, uint64_t now_ns, const struct datagram *list, uint32_t count)
 {
@@ -542,6 +553,8 @@ listen_run(struct listen *l, uint64_t now_ns, const struct datagram *list, uint3
 		steps += waiting_ask(l);
 	}
 	idle_close(l);
+	if (l->client->phase != CLIENT_MEASURE)
+		l->client->commands_unanswered = commands_unanswered(l);
 	l->client->idle_count =
 	    TAILQ_EMPTY(&l->waiting) && l->clients.queries_count == 0 ? l->caller.idle_count : 0;
 	return steps;

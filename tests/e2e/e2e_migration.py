@@ -10,6 +10,7 @@ import shutil
 import signal
 import subprocess
 import sys
+import time
 from collections.abc import Iterable
 from pathlib import Path
 
@@ -242,9 +243,45 @@ def back(s: Servers) -> None:
     assert run(old, 3)[0][0] > acknowledged
 
 
+def deposed(s: Servers) -> None:
+    """Two clients send the same bytes. The sum counts those of client 1, which sends only one."""
+    source = (ROOT / "tests/e2e/app_versions.c").read_text("utf-8")
+    for was, now in (("(uint8_t)seed", "0"), ("+= VERSION", "+= operation->client"),
+                     ("c.faults);", "c.faults); if (c.sum > 0) _exit(0);"),
+                     (", c->count);", ", c->sum);")):
+        source = source.replace(was, now)
+    Path("app.c").write_text(source, "utf-8")
+    for n in 1, 2:
+        subprocess.run(["cc", "-shared", "-fPIC", "-I", ROOT / "engine", f"-DVERSION={n}",
+                        "-DCONVERTS", "-o", f"v{n}.so", "app.c"], check=True)
+    Path("c").write_text(
+        "f 1\n" + "".join(f"replica 127.0.0.1:{free_ports.take()}\n" for _ in range(3)), "utf-8")
+    subprocess.run([ROOT / "deploy/keygen.sh", "c", "3", "2"], check=True, capture_output=True)
+    common = ["-m", "vr", "-c", "c", "--slots", 16, "--app", "v1.so"]
+
+    def start(client: int, count: int, *indexes: int) -> None:
+        for i in indexes:
+            s.launch(f"r{i}", "oskr-replica", *common, "-i", i, "--data", f"d{i}", "-b", 1)
+        s.launch("load", "oskr-client", *common, "-i", client, "-t", count, "-d", 1000)
+
+    start(0, CLIENTS, 0, 1, 2)
+    s.until("replies", lambda: s.log("load").count("reply ") >= 50)
+    s.signal(signal.SIGSTOP, "load")
+    time.sleep(0.5)
+    s.kill("r1", "r2")
+    s.signal(signal.SIGCONT, "load")
+    time.sleep(1)  # Only the primary journals the next requests.
+    s.close()
+    start(1, 1, 1, 2)
+    assert s.processes.pop("load").wait(PATIENCE_S) == 0
+    assert crash_after(s, 1)[-1][1] == 1
+    assert carried("v1.so", "v2.so", "new", *data(["d0", "d1", "d2"])) == 1
+
+
 if __name__ == "__main__":
     cases = ["refusals", "separate,raft,3", "separate,pbft,4", "snapshots,vr",
-             "snapshots,mysticeti", "embedded,hotstuff2,--lanes", "inline_tables", "back"]
+             "snapshots,mysticeti", "embedded,hotstuff2,--lanes", "inline_tables", "back",
+             "deposed"]
     cases += [f"embedded,{name}" for build in sys.argv[1:2] for name in modes.read(build)]
-    stories.main([refusals, separate, embedded, snapshots, inline_tables, back],
+    stories.main([refusals, separate, embedded, snapshots, inline_tables, back, deposed],
                  cases=cases, setting=Servers)

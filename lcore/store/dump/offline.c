@@ -34,6 +34,7 @@ struct finding {
 	bool cut;			 /* the journal goes on after the limit */
 	bool tail_damaged;		 /* a last block of the journal could not be read */
 	char damage[ARCHIVE_ERROR_SIZE]; /* why the journal was of no use, or ended early */
+	uint64_t gaps[LIMIT_INSTANCES];	 /* as in struct rank_log */
 };
 
 static struct {
@@ -86,17 +87,19 @@ transmit(void *self, struct send *sends, uint32_t count)
 		o.free[o.free_count++] = sends[i].owner;
 }
 
-/* Outside a chain's blocks, replicas may hold the same request with different headers and proofs.
- */
+/* Covers all inputs of execution. Outside a chain's blocks, flags and proofs may differ. */
 static uint32_t
 batch_sum(const struct executor_batch *batch)
 {
 	if (o.plan.program.protocol->traits.rotates)
 		return crc32c(batch->data, batch->size);
-	uint32_t sum = 0;
+	uint32_t sum = crc32c(&o.replica.executor.header->time_us, sizeof(uint64_t));
 	struct batch_cursor cursor = batch_cursor(batch->data, batch->size);
-	for (struct message m; batch_next(&cursor, &o.replica.executor.scope, &m);)
-		sum = crc32c(&sum, sizeof(sum)) ^ crc32c(m.body, m.body_size);
+	for (struct message m; batch_next(&cursor, &o.replica.executor.scope, &m);) {
+		const uint64_t words[] = {
+		    sum, m.header->sender, m.header->seq, crc32c(m.body, m.body_size)};
+		sum = crc32c(words, sizeof(words));
+	}
 	return sum;
 }
 
@@ -299,6 +302,18 @@ tail_execute(struct finding *f)
 			continue;
 	}
 	f->operations = e->statistics.executed - executed;
+	/* In Byzantine modes, correct replicas have executed whatever was acknowledged. */
+	uint32_t count = o.protocol.instances_count;
+	if (machine->accepted == NULL ||
+	    o.plan.program.protocol->fault_model == TOLERATES_BYZANTINE)
+		return;
+	for (uint32_t i = 0; i < count; i++) {
+		uint64_t at = executor_position(e) + i;
+		while (machine->accepted(
+		    r->shard->machines[at % count], &(struct delivery){.seq = at / count + 1}))
+			at += count;
+		f->gaps[at % count] = at + 1;
+	}
 }
 
 /* A member's journal is that of its snapshot's epoch. Sets f->damage if it has none. */
@@ -494,6 +509,13 @@ damage_tell(const struct finding *f)
 static void
 doubts_tell(uint32_t best)
 {
+	const struct protocol_config *p = &o.plan.plan.protocol;
+	uint64_t next = ranked.logs[best].accepted + 1;
+	if (p->instances_count > 1 && next != o.excluded &&
+	    rank_acceptors(ranked.logs, ranked.count, p->instances_count, next) > p->faults) {
+		ranked.in_doubt = true;
+		dump_note("WARNING: position %lu is left out, though a quorum has it", next);
+	}
 	for (uint32_t i = 0; i < ranked.count; i++) {
 		bool doubt = i != best && rank_is_in_doubt(&ranked.logs[best], &ranked.logs[i],
 					      ranked.speculative);
@@ -532,8 +554,9 @@ ranked_add(const char *path, const struct finding *f)
 	bool unknown =
 	    f->damage[0] != '\0' || (o.plan.program.protocol->flags & PROTOCOL_LANES) != 0;
 	*log = (struct rank_log){
-	    f->snapshot, f->replayed, f->accepted, f->view, f->replica, {0}, unknown};
+	    f->snapshot, f->replayed, f->accepted, f->view, f->replica, {0}, unknown, {0}};
 	memcpy(log->sums, o.sums, sizeof(o.sums));
+	memcpy(log->gaps, f->gaps, sizeof(f->gaps));
 	ranked.paths[ranked.count] = path;
 	ranked.indexes[ranked.count++] = f->index;
 	return true;

@@ -13,6 +13,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "config/limits.h"
 #include "engine/base/check.h"
 #include "engine/base/replica_set.h"
 
@@ -26,6 +27,7 @@ struct rank_log {
 	uint32_t replica;	  /* has one vote, however many copies of its directory there are */
 	uint32_t sums[RANK_SUMS]; /* of the batches after the snapshot, at position % RANK_SUMS */
 	bool view_unknown;	  /* `view` proves nothing; it is 0 after damage */
+	uint64_t gaps[LIMIT_INSTANCES]; /* each instance's first missing position; 0: unknown */
 };
 
 /* Does `a` have the batches of `b` up to `end`, as far as they can be compared? */
@@ -202,6 +204,21 @@ rank_is_in_doubt(const struct rank_log *chosen, const struct rank_log *other, bo
 	if (rank_conflicts(chosen, other))
 		return !views_known || chosen->view <= other->view;
 	return other->accepted > chosen->accepted;
+}
+
+/*
+ * How many replicas have the batch at `position`, also behind a gap in another instance. A leader
+ * may reply before its own write ends, so with several instances no single log need have them all.
+ */
+static inline uint32_t
+rank_acceptors(const struct rank_log *logs, uint32_t count, uint32_t instances, uint64_t position)
+{
+	replica_set acceptors = 0;
+	for (uint32_t i = 0; i < count; i++) {
+		if (logs[i].gaps[(position - 1) % instances] > position)
+			acceptors |= replica_bit(logs[i].replica);
+	}
+	return set_count(acceptors);
 }
 
 #endif

@@ -273,12 +273,25 @@ no_history_loses_writes_silently(void)
 	CU_ASSERT(warnings > 0 && warnings < compared / 10); /* always warning is no answer */
 }
 
+/* Three instances, whose first batches are each on two other disks. */
+static void
+a_batch_behind_gaps_counts(void)
+{
+	logs[0] = (struct rank_log){.accepted = 1, .replica = 0, .gaps = {4, 2, 6}};
+	logs[1] = (struct rank_log){.accepted = 2, .replica = 1, .gaps = {4, 5, 3}};
+	logs[2] = (struct rank_log){.accepted = 0, .replica = 2, .gaps = {1, 5, 6}};
+	CU_ASSERT_EQUAL(rank_choose_stable(logs, 3, false), 1);
+	CU_ASSERT_EQUAL(rank_acceptors(logs, 3, 3, 3), 2);
+	CU_ASSERT_EQUAL(rank_acceptors(logs, 3, 3, 4), 0);
+}
+
 static const struct unit_story stories[] = {
     {"acknowledged blocks are kept", acknowledged_blocks_are_kept},
     {"two rivals lose", two_rivals_lose},
     {"stable leaders", stable_leaders},
     {"a snapshot hides no rival", a_snapshot_hides_no_rival},
     {"copies vote once", copies_vote_once},
+    {"a batch behind gaps counts", a_batch_behind_gaps_counts},
     {"no history loses writes silently", no_history_loses_writes_silently},
 };
 

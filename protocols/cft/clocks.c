@@ -11,7 +11,8 @@ enum {
 	DRIFT_US = 50000,  /* a local step this long calls for a new probe */
 	PROBE_NS = 1000000000,
 	KEEP_PROBES = 8, /* periods for which a precise reading is preferred to a slow one */
-	OLD_PROBES = 16, /* periods after which a reading only breaks ties */
+	OLD_PROBES = 16, /* periods after which a reading is forgotten */
+	SLEW_US = 200,	 /* how far the monotonic clock may drift per period */
 	RETRIES_PER_TIMEOUT = 16,
 	TIES_PER_TIMEOUT = 4,
 };
@@ -23,22 +24,31 @@ distance(uint64_t a, uint64_t b)
 }
 
 /* After a local step it is unknown whether the wall clock or the monotonic one has jumped. */
-static bool
-is_fresh(const struct clocks *c, uint32_t replica)
+static void
+forget(struct clocks *c)
 {
-	const struct clocks_reading *r = &c->readings[replica];
-	uint64_t old_ns = r->sent_ns + r->round_trip_us * 1000 + (uint64_t)OLD_PROBES * PROBE_NS;
-	return set_has(c->known, replica) && c->now_ns < old_ns &&
-	       distance(r->own_offset_us, c->offset_us) <= STALE_US;
+	for (uint32_t i = 0; i < c->config->replicas_count; i++) {
+		const struct clocks_reading *r = &c->readings[i];
+		uint64_t age_ns = c->now_ns - r->sent_ns - r->round_trip_us * 1000;
+		if (age_ns >= (uint64_t)OLD_PROBES * PROBE_NS ||
+		    distance(r->own_offset_us, c->offset_us) > STALE_US)
+			c->known &= ~replica_bit(i);
+	}
 }
 
-/* A delay changes no verdict: it neither refutes a clock nor confirms one that was found wrong. */
-static bool
-confirms(const struct clocks *c, const struct clocks_reading *r)
+/* The replicas whose clocks may be near `offset_us`. If `strict`, a long delay is no excuse. */
+static replica_set
+agreeing(const struct clocks *c, uint64_t offset_us, bool strict)
 {
-	bool doubtful = c->disagrees && r->round_trip_us > STALE_US;
-	uint64_t error_us = (doubtful ? STALE_US : r->round_trip_us) / 2;
-	return distance(r->offset_us + error_us, c->offset_us) <= AGREE_US + error_us;
+	replica_set replicas = 0;
+	for (replica_set each = c->known; each != 0; each &= each - 1) {
+		const struct clocks_reading *r = &c->readings[set_first(each)];
+		bool doubtful = strict && r->round_trip_us > STALE_US;
+		uint64_t error_us = (doubtful ? STALE_US : r->round_trip_us) / 2;
+		if (distance(r->offset_us + error_us, offset_us) <= AGREE_US + error_us)
+			replicas |= each & -each;
+	}
+	return replicas;
 }
 
 /* A sequencer's clock has no vote, for it may be that of a replica's host. */
@@ -50,10 +60,10 @@ own_clock_votes(const struct clocks *c)
 
 /* Relative to the local clock. The lower median: expiry cannot be undone. */
 static uint64_t
-median_us(const struct clocks *c, replica_set replicas)
+median_us(const struct clocks *c, replica_set replicas, bool with_own)
 {
 	int64_t sorted[BFT_REPLICAS_MAX + 1] = {0};
-	uint32_t count = own_clock_votes(c) || replicas == 0;
+	uint32_t count = with_own || replicas == 0;
 	for (; replicas != 0; replicas &= replicas - 1) {
 		int64_t us = (int64_t)(c->readings[set_first(replicas)].offset_us - c->offset_us);
 		uint32_t at = count++;
@@ -64,20 +74,18 @@ median_us(const struct clocks *c, replica_set replicas)
 	return (uint64_t)sorted[(count - 1) / 2];
 }
 
-/*
- * The correction to the local or a fresh clock, whichever is nearest to `near_us`. Old readings
- * only choose among these: they are too far ahead themselves if the monotonic clock has jumped.
- */
-static uint64_t
-nearest_us(const struct clocks *c, replica_set fresh, uint64_t near_us)
+/* Only a majority confirms a time, and only that makes a clock steady again. */
+static void
+confirm(struct clocks *c)
 {
-	uint64_t best_us = 0;
-	for (; fresh != 0; fresh &= fresh - 1) {
-		uint64_t us = c->readings[set_first(fresh)].offset_us - c->offset_us;
-		if (distance(us, near_us) < distance(best_us, near_us))
-			best_us = us;
-	}
-	return best_us;
+	uint64_t offset_us = c->offset_us + c->correction_us;
+	replica_set replicas = agreeing(c, offset_us, true);
+	bool own = c->correction_us == 0;
+	if (quorum_count(replicas) + (own && own_clock_votes(c)) <= c->config->replicas_count / 2u)
+		return;
+	c->confirmed_us = offset_us;
+	c->steady = replicas;
+	c->own_steady = own;
 }
 
 static void
@@ -101,32 +109,32 @@ static void
 evaluate(struct clocks *c, struct outbox *out)
 {
 	uint32_t minority = c->config->replicas_count / 2u;
-	uint32_t confirmed = 0;
-	replica_set fresh = 0;
-	bool was_right = clocks_own_is_right(c);
-	for (uint32_t i = 0; i < c->config->replicas_count; i++) {
-		if (!is_fresh(c, i))
-			continue;
-		fresh |= replica_bit(i);
-		confirmed += confirms(c, &c->readings[i]);
-	}
 	uint32_t needed = minority + !own_clock_votes(c);
-	bool disagrees = confirmed < needed && RULE(CFT_CLOCK_TRUSTED);
-	/* Old readings break ties. They follow a confirmed clock, as the monotonic one may jump. */
-	for (replica_set old = c->known & ~fresh; old != 0 && !disagrees; old &= old - 1)
-		c->readings[set_first(old)].offset_us = c->offset_us;
-	/* A bare majority disagrees. If no other replica answers soon, old readings decide. */
+	bool was_right = clocks_own_is_right(c);
+	forget(c);
+	c->steady &= ~c->known | agreeing(c, c->confirmed_us, false);
+	c->own_steady &= distance(c->offset_us, c->confirmed_us) <= STALE_US;
+	/* A delay neither refutes the local clock nor confirms it once it was found wrong. */
+	replica_set backers = agreeing(c, c->offset_us, c->disagrees);
+	bool disagrees = quorum_count(backers) < needed && RULE(CFT_CLOCK_TRUSTED);
+	/* A bare majority disagrees. If no other replica answers soon, steady clocks decide. */
 	bool tie =
-	    disagrees && (own_clock_votes(c) || confirmed > 0) && quorum_count(fresh) == needed;
+	    disagrees && (own_clock_votes(c) || backers != 0) && quorum_count(c->known) == needed;
 	if (!tie)
 		c->tie_ns = 0;
 	else if (c->tie_ns == 0)
 		c->tie_ns = c->now_ns | 1;
 	c->settled =
-	    !disagrees || (!tie && quorum_count(fresh) > minority) ||
+	    !disagrees || (!tie && quorum_count(c->known) > minority) ||
 	    (tie && c->now_ns >= c->tie_ns + c->config->view_timeout_ns / TIES_PER_TIMEOUT);
-	c->correction_us =
-	    disagrees ? nearest_us(c, fresh, median_us(c, tie ? c->known : fresh)) : 0;
+	replica_set steady = c->steady & c->known & ~agreeing(c, c->offset_us, false);
+	if (!disagrees || (tie && c->own_steady))
+		c->correction_us = 0;
+	else if (tie && steady != 0)
+		c->correction_us = median_us(c, steady, false);
+	else
+		c->correction_us = median_us(c, c->known, own_clock_votes(c));
+	confirm(c);
 	c->lapsed |= was_right && !clocks_own_is_right(c);
 	if (c->settled)
 		report(c, disagrees, out);
@@ -153,10 +161,8 @@ clocks_update(struct clocks *c, const struct event *event, struct outbox *out)
 void
 clocks_resume(struct clocks *c)
 {
-	for (uint32_t i = 0; i < c->config->replicas_count; i++) {
-		if (!is_fresh(c, i))
-			c->known &= ~replica_bit(i);
-	}
+	forget(c);
+	c->steady &= c->known;
 	c->probe_ns = 0;
 	c->settled = false;
 }
@@ -164,6 +170,9 @@ clocks_resume(struct clocks *c)
 void
 clocks_probed(struct clocks *c)
 {
+	int64_t drift_us = (int64_t)(c->offset_us + c->correction_us - c->confirmed_us);
+	if (c->settled)
+		c->confirmed_us += (uint64_t)(drift_us > 0 ? SLEW_US : -SLEW_US);
 	c->probe_offset_us = c->offset_us;
 	c->probe_ns =
 	    c->now_ns + (c->settled ? PROBE_NS : c->config->view_timeout_ns / RETRIES_PER_TIMEOUT);
@@ -184,7 +193,7 @@ clocks_take(struct clocks *c, const struct event *event, const struct clocks_ans
 		return;
 	uint64_t round_trip_us = (c->now_ns - answer->sent_ns) / 1000;
 	bool recent =
-	    is_fresh(c, replica) && c->now_ns - r->sent_ns < (uint64_t)KEEP_PROBES * PROBE_NS;
+	    set_has(c->known, replica) && c->now_ns - r->sent_ns < (uint64_t)KEEP_PROBES * PROBE_NS;
 	if (round_trip_us > STALE_US && round_trip_us > r->round_trip_us && recent)
 		return;
 	*r = (struct clocks_reading){

@@ -510,11 +510,11 @@ static void
 doubts_tell(uint32_t best)
 {
 	const struct protocol_config *p = &o.plan.plan.protocol;
-	uint64_t next = ranked.logs[best].accepted + 1;
-	if (p->instances_count > 1 && next != o.excluded &&
-	    rank_acceptors(ranked.logs, ranked.count, p->instances_count, next) > p->faults) {
+	uint64_t at = rank_unproven(
+	    ranked.logs, ranked.count, &ranked.logs[best], p->instances_count, p->faults);
+	if (p->instances_count > 1 && at != 0 && at != o.excluded) {
 		ranked.in_doubt = true;
-		dump_note("WARNING: position %lu is left out, though a quorum has it", next);
+		dump_note("WARNING: a quorum's batch at position %lu may be left out", at);
 	}
 	for (uint32_t i = 0; i < ranked.count; i++) {
 		bool doubt = i != best && rank_is_in_doubt(&ranked.logs[best], &ranked.logs[i],

@@ -206,19 +206,36 @@ rank_is_in_doubt(const struct rank_log *chosen, const struct rank_log *other, bo
 	return other->accepted > chosen->accepted;
 }
 
-/*
- * How many replicas have the batch at `position`, also behind a gap in another instance. A leader
- * may reply before its own write ends, so with several instances no single log need have them all.
- */
-static inline uint32_t
-rank_acceptors(const struct rank_log *logs, uint32_t count, uint32_t instances, uint64_t position)
+/* Is the batch at `position` among the sums? */
+static inline bool
+rank_has_sum(const struct rank_log *log, uint64_t position)
 {
-	replica_set acceptors = 0;
-	for (uint32_t i = 0; i < count; i++) {
-		if (logs[i].gaps[(position - 1) % instances] > position)
-			acceptors |= replica_bit(logs[i].replica);
+	return log->snapshot < position && position <= log->accepted &&
+	       log->accepted - position < RANK_SUMS;
+}
+
+/*
+ * The first position at which `chosen` may lack an acknowledged batch, or 0. Given all replicas'
+ * logs, more than `faults` hold such a batch, perhaps behind a gap in another instance. So every
+ * batch counts against `chosen` unless it is proven equal. Views play no part.
+ */
+static inline uint64_t
+rank_unproven(const struct rank_log *logs, uint32_t count, const struct rank_log *chosen,
+    uint32_t instances, uint32_t faults)
+{
+	for (uint64_t at = chosen->replayed + 1; at <= chosen->accepted + 1; at++) {
+		replica_set rivals = 0;
+		for (const struct rank_log *log = logs; log < logs + count; log++) {
+			bool holds = log->accepted >= at || log->gaps[(at - 1) % instances] > at;
+			bool equal = rank_has_sum(log, at) && rank_has_sum(chosen, at) &&
+				     log->sums[at % RANK_SUMS] == chosen->sums[at % RANK_SUMS];
+			if (holds && !equal)
+				rivals |= replica_bit(log->replica);
+		}
+		if (set_count(rivals) > faults)
+			return at;
 	}
-	return set_count(acceptors);
+	return 0;
 }
 
 #endif

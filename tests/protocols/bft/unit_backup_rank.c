@@ -281,8 +281,37 @@ a_batch_behind_gaps_counts(void)
 	logs[1] = (struct rank_log){.accepted = 2, .replica = 1, .gaps = {4, 5, 3}};
 	logs[2] = (struct rank_log){.accepted = 0, .replica = 2, .gaps = {1, 5, 6}};
 	CU_ASSERT_EQUAL(rank_choose_stable(logs, 3, false), 1);
-	CU_ASSERT_EQUAL(rank_acceptors(logs, 3, 3, 3), 2);
-	CU_ASSERT_EQUAL(rank_acceptors(logs, 3, 3, 4), 0);
+	CU_ASSERT_EQUAL(rank_unproven(logs, 3, &logs[1], 3, 1), 3);
+	logs[2].gaps[2] = 3;
+	CU_ASSERT_EQUAL(rank_unproven(logs, 3, &logs[1], 3, 1), 0);
+}
+
+/* As doubts_tell(), for three replicas that have acknowledged 'y' at `position`. */
+static bool
+is_carried_or_refused(uint32_t instances, uint64_t position)
+{
+	const struct rank_log *best = &logs[rank_choose_stable(logs, 3, false)];
+	bool doubt = rank_unproven(logs, 3, best, instances, 1) != 0;
+	for (uint32_t i = 0; i < 3; i++)
+		doubt |= rank_is_in_doubt(best, &logs[i], false);
+	return doubt || best->sums[position] == 'y';
+}
+
+static void
+a_stale_batch_of_a_sibling_loses(void)
+{
+	for (uint32_t i = 0; i < 3; i++)
+		logs[i] = (struct rank_log){
+		    .accepted = 2, .replica = i, .sums = {0, 'a', 'y'}, .gaps = {3, 4}};
+	logs[1].sums[2] = 'x';
+	logs[1].view = 1; /* of the other instance */
+	CU_ASSERT(is_carried_or_refused(2, 2));
+
+	logs[0] = (struct rank_log){.accepted = 1, .sums = {0, 'a'}, .gaps = {4, 2, 6}};
+	logs[1] = (struct rank_log){.replica = 1, .gaps = {1, 5, 6}};
+	logs[2] = (struct rank_log){
+	    .accepted = 3, .replica = 2, .sums = {0, 'a', 'b', 'x'}, .gaps = {4, 5, 6}};
+	CU_ASSERT(is_carried_or_refused(3, 3));
 }
 
 static const struct unit_story stories[] = {
@@ -292,6 +321,7 @@ static const struct unit_story stories[] = {
     {"a snapshot hides no rival", a_snapshot_hides_no_rival},
     {"copies vote once", copies_vote_once},
     {"a batch behind gaps counts", a_batch_behind_gaps_counts},
+    {"a stale batch of a sibling loses", a_stale_batch_of_a_sibling_loses},
     {"no history loses writes silently", no_history_loses_writes_silently},
 };
 

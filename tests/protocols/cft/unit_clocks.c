@@ -8,7 +8,7 @@
  * events, that looks like a pause. If its monotonic clock and its only peer's wall clock jump
  * equally, that looks like a step back of its own wall clock.
  */
-#include "unit.h"
+#include "tests/support/unit.h"
 
 #include <stdio.h>
 

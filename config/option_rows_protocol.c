@@ -231,7 +231,8 @@ const struct option_row option_rows_protocol[OPTION_COUNT] = {
 	    .help =
 		"batches between two checkpoints, per instance; at least --window. "
 		"Several instances share the default: 128 / --instances, but two "
-		"windows at least. A store's front end with a sequencer needs the replicas' value",
+		"windows at least. A store usually has 32, or 64 with a sequencer; its front end "
+		"then needs the replicas' value",
 	    NUMBER(checkpoint_interval, 1, LIMIT_CHECKPOINT_INTERVAL),
 	    .programs = NODES,
 	    .group = GROUP_PROTOCOL,

@@ -156,6 +156,7 @@ struct event {
 	uint64_t now_ns;       /* the clock of all timers; where it began means nothing */
 	uint64_t wall_us;      /* replica: the time of day by its own host, in microseconds since
 				  1970; 0: unknown. For batches alone (engine/api/batch.h) */
+	uint64_t paused_ns;    /* MESSAGE, TIMEOUT: all the time that now_ns has left out */
 	uint64_t frontier;     /* highest seq delivered by any sibling instance, but for fillers */
 	const bool *holds;     /* MESSAGE: the result of each claim that screen() added, in order */
 	uint32_t claims_count; /* MESSAGE: how many those are */

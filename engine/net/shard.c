@@ -566,6 +566,7 @@ messages_step(struct shard *s, const struct screened *list, uint32_t count, cons
 	    .held_ms = s->held_ms,
 	    .now_ns = s->now_ns,
 	    .wall_us = s->wall_us,
+	    .paused_ns = s->paused_ns,
 	    .frontier = s->frontier,
 	};
 	uint32_t room = 0;
@@ -663,6 +664,7 @@ timers_run(struct shard *s)
 	    .type = EVENT_TIMEOUT,
 	    .now_ns = s->now_ns,
 	    .wall_us = s->wall_us,
+	    .paused_ns = s->paused_ns,
 	    .frontier = s->frontier,
 	};
 	uint32_t steps = 0;

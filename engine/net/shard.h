@@ -134,8 +134,9 @@ struct shard_config {
 
 struct shard {
 	uint64_t now_ns;
-	uint64_t wall_us; /* a replica's owner sets it before shard_run(): see struct event */
-	uint32_t held_ms; /* likewise */
+	uint64_t wall_us;   /* a replica's owner sets it before shard_run(): see struct event */
+	uint32_t held_ms;   /* likewise */
+	uint64_t paused_ns; /* likewise */
 	uint64_t frontier;
 	uint64_t distance_due_ns; /* its next update */
 	struct shard_config config;

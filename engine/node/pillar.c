@@ -299,6 +299,7 @@ idle_fill(struct pillar *p)
 		    .type = EVENT_TIMEOUT,
 		    .now_ns = p->shard->now_ns,
 		    .wall_us = p->shard->wall_us,
+		    .paused_ns = p->shard->paused_ns,
 		    .frontier = p->shard->frontier,
 		};
 		uint32_t before = p->shard->outbox.deliveries_count;

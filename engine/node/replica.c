@@ -623,6 +623,7 @@ idle_fill(struct replica *r)
 		    .type = EVENT_TIMEOUT,
 		    .now_ns = r->shard->now_ns,
 		    .wall_us = r->shard->wall_us,
+		    .paused_ns = r->shard->paused_ns,
 		    .frontier = r->merge.frontier,
 		};
 		uint32_t before = r->shard->outbox.deliveries_count;

@@ -511,6 +511,7 @@ replica_poll(struct node *node, uint64_t now_ns, uint32_t count)
 	r->shard->wall_us = wall_now_us(&node->wall, now_ns);
 	r->shard->held_ms = busy_begin(node, now_ns);
 	uint64_t timers_ns = pause_clock_ns(&node->pause, now_ns, node->wake_ns);
+	r->shard->paused_ns = now_ns - timers_ns;
 	uint32_t steps = replica_run(r, timers_ns, node->datagrams, count);
 	busy_end(node);
 	trace_burst(&node->trace, r);
@@ -530,6 +531,7 @@ pillar_poll(struct node *node, uint64_t now_ns, uint32_t count)
 	p->shard->wall_us = wall_now_us(&node->wall, now_ns);
 	p->shard->held_ms = busy_begin(node, now_ns);
 	uint64_t timers_ns = pause_clock_ns(&node->pause, now_ns, node->wake_ns);
+	p->shard->paused_ns = now_ns - timers_ns;
 	uint32_t steps = pillar_run(p, timers_ns, node->datagrams, count);
 	if (__builtin_expect(node->pillar_lost, 0) && !pillar_recovering(p))
 		__atomic_store_n(&node->pillar_lost, false, __ATOMIC_RELAXED);

@@ -150,6 +150,9 @@ clocks_update(struct clocks *c, const struct event *event, struct outbox *out)
 	if (distance(offset_us, c->offset_us) > STALE_US)
 		c->stepped_ns = c->now_ns;
 	c->offset_us = offset_us;
+	/* A pause raises all offsets alike, though no wall clock has moved. */
+	c->confirmed_us += event->paused_ns / 1000 - c->paused_us;
+	c->paused_us = event->paused_ns / 1000;
 	evaluate(c, out);
 	uint64_t retry_ns = c->now_ns + c->config->view_timeout_ns / RETRIES_PER_TIMEOUT;
 	if (distance(offset_us, c->probe_offset_us) > DRIFT_US)

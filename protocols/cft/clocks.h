@@ -35,6 +35,7 @@ struct clocks_reading {
 struct clocks {
 	const struct protocol_config *config;
 	uint64_t now_ns;
+	uint64_t paused_us;	  /* how much the monotonic clock had left out at offset_us */
 	uint64_t offset_us;	  /* the local offset at the last evaluation */
 	uint64_t correction_us;	  /* to be added to the local wall clock, modulo 2^64 */
 	uint64_t probe_ns;	  /* when the next probe is due */

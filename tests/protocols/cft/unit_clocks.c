@@ -52,6 +52,7 @@ static struct world {
 	int64_t error_us;
 	int64_t true_us;
 	int64_t monotonic_us;
+	int64_t paused_us;
 	bool lossy;
 	bool retired; /* nobody answers the sequencer */
 	const char *failure;
@@ -81,7 +82,9 @@ wall_us(uint32_t host)
 static struct event
 event_now(void)
 {
-	return (struct event){.now_ns = (uint64_t)w.monotonic_us * 1000, .wall_us = wall_us(w.own)};
+	return (struct event){.now_ns = (uint64_t)w.monotonic_us * 1000,
+	    .wall_us = wall_us(w.own),
+	    .paused_ns = (uint64_t)w.paused_us * 1000};
 }
 
 static int64_t
@@ -341,10 +344,29 @@ own_host_backs_no_sequencer(void)
 	CU_ASSERT_PTR_NULL(w.failure);
 }
 
+/* The timers' clock leaves out pauses: see lcore/node/pause.h. */
+static void
+pause_changes_no_tie(void)
+{
+	for (uint32_t wrong = 0; wrong < 2; wrong++) {
+		begin_three(0);
+		heal(2);
+		w.wrong = wrong;
+		w.error_us = -DAY_US;
+		heal(2);
+		CU_ASSERT_PTR_NULL(w.failure);
+		w.true_us += 2 * SECOND_US;
+		w.paused_us += 2 * SECOND_US;
+		heal(2);
+		CU_ASSERT_PTR_NULL(w.failure);
+	}
+}
+
 static const struct unit_story stories[] = {
     {"one wrong clock does not move the time ahead", one_wrong_clock},
     {"nor does it if the monotonic clock jumps", monotonic_clock_jumps_too},
     {"a step is caught if a minority never answers", minority_never_answers},
+    {"a pause changes no tie", pause_changes_no_tie},
     {"a jump revives no reading", jump_revives_no_reading},
     {"a late answer decides no later tie", late_answer_decides_no_later_tie},
     {"a sequencer returns after a jump", sequencer_returns_after_a_jump},

@@ -302,14 +302,18 @@ signs_now(const struct slot *slot)
 	return slot->must_sign && slot->retries % VECTOR_RETRIES != VECTOR_RETRIES - 1;
 }
 
-/* Retries try the sequencers in turn. Later ones are also relayed by f + 1 replicas. */
+/*
+ * Retries try the sequencers in turn. News of a view must not shift that order, or it could skip
+ * the very sequencer that works. Later retries are also relayed by f + 1 replicas.
+ */
 static void
-sequencer_address(
-    const struct client *c, const struct slot *slot, uint64_t view, struct client_ask *ask)
+sequencer_address(const struct client *c, struct slot *slot, uint64_t view, struct client_ask *ask)
 {
 	const struct protocol_config *config = &c->ops.config;
+	if (slot->retries == 0)
+		slot->first_sequencer = (uint8_t)c->asking.sequencer_of(config, view);
 	uint64_t sequencer =
-	    (c->asking.sequencer_of(config, view) + slot->retries) % config->sequencers_count;
+	    ((uint32_t)slot->first_sequencer + slot->retries) % config->sequencers_count;
 	ask->to = replica_bit(config->replicas_count + sequencer);
 	if (slot->retries < 2 && c->wary_left == 0)
 		return;
@@ -321,7 +325,7 @@ sequencer_address(
 static void
 ask(struct client *c, uint32_t index, bool all, struct outbox *out)
 {
-	const struct slot *slot = &c->slots[index];
+	struct slot *slot = &c->slots[index];
 	uint16_t instance = client_slots_instance(&c->ops, index);
 	uint64_t view = c->believed[instance] + c->asking.ahead;
 	uint16_t leader = bft_primary(&c->ops.config, instance, view);

@@ -21,8 +21,9 @@ struct slot {
 	uint32_t body_size;	  /* of the result; in the cell, unless it is too large for that */
 	bool reading;		  /* the operation went out as a READ */
 	bool must_sign;		  /* f + 1 replicas want signatures: for a while */
-	bool hurried;		  /* a quorum waits for the result itself */
-	bool on_trial;		  /* the REQUEST goes out with a vector again, for the first time */
+	bool hurried : 1;	  /* a quorum waits for the result itself */
+	bool on_trial : 1;	  /* the REQUEST goes out with a vector again, for the first time */
+	uint8_t first_sequencer;  /* that was asked for this operation */
 	uint8_t retries;	  /* of what is signed: see VECTOR_RETRIES */
 	uint8_t signed_doublings; /* of the REQUESTs that are signed before that is tried */
 	uint16_t signed_left;

@@ -41,6 +41,19 @@ sequencers_meet_every_leader(void)
 	}
 }
 
+/* Replies to another slot tell the client of a later view. */
+static void
+view_tell(uint64_t view)
+{
+	rig.slot = SLOT + 1;
+	rig.view = view;
+	for (uint16_t from = 0; from <= rig.config.faults; from++) {
+		write_message(from, MESSAGE_REPLY, "", 0);
+		seal_as(from);
+		CU_ASSERT_EQUAL(arrive(), STEPPED);
+	}
+}
+
 /* The longest time for which an unanswered request does not go to one of the sequencers. */
 static uint64_t
 longest_gap_ns(uint16_t n, uint16_t count)
@@ -61,6 +74,8 @@ longest_gap_ns(uint16_t n, uint16_t count)
 			if (set_has(rig.out.sends[0].to, n + i))
 				asked_ns[i] = rig.now_ns;
 		}
+		if (retry > RETRIES / 2)
+			view_tell(retry);
 	}
 	client_close();
 	return longest_ns;

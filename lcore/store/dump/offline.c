@@ -450,6 +450,7 @@ static struct {
 	replica_set intact;  /* the replicas that are neither damaged nor outdated */
 	uint32_t read_count; /* of any tier */
 	uint32_t count;
+	uint32_t best;
 	const char *paths[LIMIT_REPLICAS];
 	uint32_t indexes[LIMIT_REPLICAS];
 	struct rank_log logs[LIMIT_REPLICAS];
@@ -506,16 +507,24 @@ damage_tell(const struct finding *f)
 		    "%s may have held later acknowledged writes than the backup has", o.folder);
 }
 
+/* As rank_unproven(), except for what --until leaves out. */
+static uint64_t
+position_unproven(uint32_t rivals_max)
+{
+	const struct rank_log *chosen = &ranked.logs[ranked.best];
+	uint64_t settled = rank_settled(ranked.logs, ranked.count, chosen, ranked.speculative);
+	uint64_t at = rank_unproven(ranked.logs, ranked.count, chosen, settled,
+	    o.plan.plan.protocol.instances_count, rivals_max);
+	return at != o.excluded ? at : 0;
+}
+
 static void
 doubts_tell(uint32_t best)
 {
 	const struct protocol_config *p = &o.plan.plan.protocol;
-	uint64_t at = rank_unproven(
-	    ranked.logs, ranked.count, &ranked.logs[best], p->instances_count, p->faults);
-	if (p->instances_count > 1 && at != 0 && at != o.excluded) {
-		ranked.in_doubt = true;
+	uint64_t at = position_unproven(p->faults);
+	if (p->instances_count > 1 && at != 0)
 		dump_note("WARNING: a quorum's batch at position %lu may be left out", at);
-	}
 	for (uint32_t i = 0; i < ranked.count; i++) {
 		bool doubt = i != best && rank_is_in_doubt(&ranked.logs[best], &ranked.logs[i],
 					      ranked.speculative);
@@ -717,6 +726,7 @@ offline_open(const char *const *paths, uint32_t count)
 		return NULL;
 	if (ranked.read_count > 1)
 		dump_note("takes %s, the most advanced of %u", o.folder, ranked.read_count);
+	ranked.best = best;
 	doubts_tell(best);
 	finding_tell(&f);
 	return &o.replica.executor;
@@ -728,7 +738,8 @@ offline_is_complete(void)
 	const struct protocol_config *p = &o.plan.plan.protocol;
 	/* Each instance may have had another quorum, so that only one replica has all batches. */
 	uint32_t spare = p->instances_count == 1 ? p->faults : 0;
-	return !ranked.in_doubt && set_count(ranked.intact) + spare >= p->replicas_count;
+	uint32_t missing = p->replicas_count - set_count(ranked.intact);
+	return !ranked.in_doubt && missing <= spare && position_unproven(p->faults - missing) == 0;
 }
 
 const struct manifest *

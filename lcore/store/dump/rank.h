@@ -197,7 +197,8 @@ rank_is_in_doubt(const struct rank_log *chosen, const struct rank_log *other, bo
 	uint64_t settled = revocable ? chosen->snapshot : chosen->replayed;
 	if (!rank_contains(chosen, other, revocable ? other->snapshot : other->replayed))
 		return true;
-	if (other->accepted <= settled || !rank_contains(chosen, other, settled))
+	/* With a sequencer, a vote counts even behind a batch that has lost its slot. */
+	if (other->accepted <= settled || (!speculative && !rank_contains(chosen, other, settled)))
 		return false;
 	if (!rank_is_comparable(chosen, other, settled))
 		return true;
@@ -214,16 +215,31 @@ rank_has_sum(const struct rank_log *log, uint64_t position)
 	       log->accepted - position < RANK_SUMS;
 }
 
+/* The position up to which no view change can revoke what `chosen` has. */
+static inline uint64_t
+rank_settled(
+    const struct rank_log *logs, uint32_t count, const struct rank_log *chosen, bool speculative)
+{
+	uint64_t settled = speculative ? 0 : chosen->replayed;
+	for (const struct rank_log *log = logs; speculative && log < logs + count; log++) {
+		uint64_t unsummed = log->accepted > RANK_SUMS ? log->accepted - RANK_SUMS : 0;
+		settled = log->snapshot > settled ? log->snapshot : settled;
+		settled = unsummed > settled ? unsummed : settled;
+	}
+	return settled < chosen->replayed ? settled : chosen->replayed;
+}
+
 /*
- * The first position at which `chosen` may lack an acknowledged batch, or 0. Given all replicas'
- * logs, more than `faults` hold such a batch, perhaps behind a gap in another instance. So every
- * batch counts against `chosen` unless it is proven equal. Views play no part.
+ * The first position after `settled` at which `chosen` may lack an acknowledged batch, or 0. In
+ * every protocol more than f replicas hold such a batch, perhaps behind a gap in another instance.
+ * So each batch counts against `chosen` unless it is proven equal, and views play no part.
+ * `rivals_max` is f, less the replicas whose logs are missing.
  */
 static inline uint64_t
 rank_unproven(const struct rank_log *logs, uint32_t count, const struct rank_log *chosen,
-    uint32_t instances, uint32_t faults)
+    uint64_t settled, uint32_t instances, uint32_t rivals_max)
 {
-	for (uint64_t at = chosen->replayed + 1; at <= chosen->accepted + 1; at++) {
+	for (uint64_t at = settled + 1; at <= chosen->accepted + 1; at++) {
 		replica_set rivals = 0;
 		for (const struct rank_log *log = logs; log < logs + count; log++) {
 			bool holds = log->accepted >= at || log->gaps[(at - 1) % instances] > at;
@@ -232,7 +248,7 @@ rank_unproven(const struct rank_log *logs, uint32_t count, const struct rank_log
 			if (holds && !equal)
 				rivals |= replica_bit(log->replica);
 		}
-		if (set_count(rivals) > faults)
+		if (set_count(rivals) > rivals_max)
 			return at;
 	}
 	return 0;

@@ -281,9 +281,9 @@ a_batch_behind_gaps_counts(void)
 	logs[1] = (struct rank_log){.accepted = 2, .replica = 1, .gaps = {4, 5, 3}};
 	logs[2] = (struct rank_log){.accepted = 0, .replica = 2, .gaps = {1, 5, 6}};
 	CU_ASSERT_EQUAL(rank_choose_stable(logs, 3, false), 1);
-	CU_ASSERT_EQUAL(rank_unproven(logs, 3, &logs[1], 3, 1), 3);
+	CU_ASSERT_EQUAL(rank_unproven(logs, 3, &logs[1], 0, 3, 1), 3);
 	logs[2].gaps[2] = 3;
-	CU_ASSERT_EQUAL(rank_unproven(logs, 3, &logs[1], 3, 1), 0);
+	CU_ASSERT_EQUAL(rank_unproven(logs, 3, &logs[1], 0, 3, 1), 0);
 }
 
 /* As doubts_tell(), for three replicas that have acknowledged 'y' at `position`. */
@@ -291,7 +291,7 @@ static bool
 is_carried_or_refused(uint32_t instances, uint64_t position)
 {
 	const struct rank_log *best = &logs[rank_choose_stable(logs, 3, false)];
-	bool doubt = rank_unproven(logs, 3, best, instances, 1) != 0;
+	bool doubt = rank_unproven(logs, 3, best, 0, instances, 1) != 0;
 	for (uint32_t i = 0; i < 3; i++)
 		doubt |= rank_is_in_doubt(best, &logs[i], false);
 	return doubt || best->sums[position] == 'y';
@@ -314,14 +314,86 @@ a_stale_batch_of_a_sibling_loses(void)
 	CU_ASSERT(is_carried_or_refused(3, 3));
 }
 
+/* The first log is committed. The others have a batch that lost, and then an acknowledged 'z'. */
+static void
+a_lost_slot_hides_no_later_one(void)
+{
+	static const char *const cases[][MEMBERS + 1] = {
+	    {"y", "xz"},
+	    {"yb", "ycz", "yb", "xbz", "xbz"},
+	};
+	for (size_t k = 0; k < sizeof(cases) / sizeof(cases[0]); k++) {
+		uint32_t count = 0;
+		for (; cases[k][count] != NULL; count++) {
+			struct rank_log *log = &logs[count];
+			*log = (struct rank_log){.replica = count};
+			for (const char *at = cases[k][count]; *at != '\0'; at++)
+				log->sums[++log->accepted] = (uint32_t)*at;
+		}
+		logs[0].replayed = logs[0].accepted;
+		const struct rank_log *best = &logs[rank_choose_stable(logs, count, true)];
+		bool doubt = false;
+		for (uint32_t i = 0; i < count; i++)
+			doubt |= rank_is_in_doubt(best, &logs[i], true);
+		CU_ASSERT(doubt); /* no log has all that was acknowledged */
+	}
+}
+
+/* Logs of no particular protocol: all is arbitrary, except that a majority has each 'a'. */
+static void
+arbitrary_logs_make(struct random *random, uint64_t acknowledged)
+{
+	for (uint32_t i = 0; i < MEMBERS; i++) {
+		logs[i] = (struct rank_log){.replica = i, .view = random_below(random, 3)};
+		logs[i].accepted = random_below(random, acknowledged + 2);
+		for (uint64_t at = 1; at <= acknowledged + 1; at++)
+			logs[i].sums[at] = 'a' + (uint32_t)random_below(random, 2);
+	}
+	for (uint64_t at = 1; at <= acknowledged; at++) {
+		uint64_t first = random_below(random, MEMBERS);
+		for (uint32_t i = 0; i < MAJORITY; i++) {
+			struct rank_log *log = &logs[(first + i) % MEMBERS];
+			log->sums[at] = 'a';
+			log->accepted = at > log->accepted ? at : log->accepted;
+		}
+	}
+	for (uint32_t i = 0; i < MEMBERS; i++)
+		logs[i].replayed = random_below(random, logs[i].accepted + 1);
+}
+
+static void
+a_proven_log_lacks_nothing(void)
+{
+	uint32_t proven = 0;
+	uint32_t lost = 0;
+	for (uint32_t seed = 0; seed < SEEDS; seed++) {
+		struct random random;
+		random_init(&random, seed, 1);
+		uint64_t acknowledged = 1 + random_below(&random, 4);
+		arbitrary_logs_make(&random, acknowledged);
+		uint32_t count = MAJORITY + seed % (MEMBERS - MAJORITY + 1);
+		const struct rank_log *chosen = &logs[random_below(&random, count)];
+		uint64_t settled = rank_settled(logs, count, chosen, true);
+		if (rank_unproven(logs, count, chosen, settled, 1, count - MAJORITY) != 0)
+			continue;
+		proven++;
+		for (uint64_t at = 1; at <= acknowledged; at++)
+			lost += at > chosen->accepted || chosen->sums[at] != 'a';
+	}
+	CU_ASSERT_EQUAL(lost, 0);
+	CU_ASSERT(proven > SEEDS / 10);
+}
+
 static const struct unit_story stories[] = {
     {"acknowledged blocks are kept", acknowledged_blocks_are_kept},
     {"two rivals lose", two_rivals_lose},
     {"stable leaders", stable_leaders},
     {"a snapshot hides no rival", a_snapshot_hides_no_rival},
     {"copies vote once", copies_vote_once},
+    {"a lost slot hides no later one", a_lost_slot_hides_no_later_one},
     {"a batch behind gaps counts", a_batch_behind_gaps_counts},
     {"a stale batch of a sibling loses", a_stale_batch_of_a_sibling_loses},
+    {"a proven log lacks nothing", a_proven_log_lacks_nothing},
     {"no history loses writes silently", no_history_loses_writes_silently},
 };
 

@@ -302,10 +302,7 @@ signs_now(const struct slot *slot)
 	return slot->must_sign && slot->retries % VECTOR_RETRIES != VECTOR_RETRIES - 1;
 }
 
-/*
- * Retries try the sequencers in turn. News of a view must not shift that order, or it could skip
- * the very sequencer that works. Later retries are also relayed by f + 1 replicas.
- */
+/* Retries try the sequencers in turn, whatever the view. f + 1 replicas also relay later ones. */
 static void
 sequencer_address(const struct client *c, struct slot *slot, uint64_t view, struct client_ask *ask)
 {
@@ -637,7 +634,7 @@ complete_with(struct client *c, uint32_t index, const struct event *event, const
 	bool fits = body_fits(c, size);
 	struct completion *done = client_slots_complete(&c->ops, index, event->now_ns, out);
 	c->results_too_large += !fits;
-	done->lost = m->header->type == MESSAGE_REPLY_LOST || !fits;
+	done->lost = (size == 0 && m->header->type == MESSAGE_REPLY_LOST) || !fits;
 	done->size = fits ? size - head : 0;
 	done->data = body + head;
 	if (c->asking.path != NULL && c->asking.path->on_done != NULL)

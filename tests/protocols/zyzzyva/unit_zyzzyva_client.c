@@ -664,7 +664,32 @@ who_must_sign(void)
 	client_close();
 }
 
+/* The message that happens to complete the slow path has no say in the result. */
+static void
+one_says_lost(void)
+{
+	open_client(4, 1);
+	submit();
+	for (uint16_t from = 0; from < 3; from++)
+		responds(from, "undone");
+	wait_for_send();
+	expect_ask(false);
+	rig.view = 1;
+	said.history = 'n';
+	for (uint16_t from = 0; from < 3; from++) {
+		responds(from, "result");
+		commits(from);
+	}
+	for (uint32_t i = 0; i <= SLOW_REPEATS_MAX; i++)
+		wait_for_send();
+	expect_to_all(MESSAGE_REQUEST, PROOF_VECTOR);
+	say(3, MESSAGE_REPLY_LOST, 0, NULL, 0);
+	expect_result("result");
+	client_close();
+}
+
 static const struct unit_story stories[] = {
+    {"one says that it is lost", one_says_lost},
     {"results that are too large", results_that_are_too_large},
     {"all that match", all_that_match},
     {"one voice each", one_voice_each},

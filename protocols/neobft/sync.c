@@ -270,7 +270,8 @@ neobft_sync_catch_up(struct neobft *r, struct outbox *out)
 	   executes nothing until it knows where the log stays, unless that has no more room. */
 	const struct vote *best = &r->proven;
 	bool full = r->top >= neobft_last(r);
-	uint64_t reached = r->active || full ? r->executed : r->top;
+	/* Only a stable checkpoint makes room, and none is settled below a tail. */
+	uint64_t reached = r->active ? r->executed : full ? r->stable : r->top;
 	bool needed = r->stranded || r->fetching.seq != 0 || best->seq > reached;
 	if (!needed || r->nonce == 0 || neobft_awaits_state(r))
 		return;

@@ -157,7 +157,51 @@ spare_gives_way(void)
 	scenario_tell(&s);
 }
 
+static bool
+is_beyond_28(struct sim *sim, const struct message_header *h, uint16_t to)
+{
+	(void)sim;
+	(void)to;
+	return h->seq > 28;
+}
+
+/* Replica 0 has room up to slot 33, and replica 2 is bound up to 40. */
+static void
+laggard_confirms_in_vain(void)
+{
+	const struct scenario s = {
+	    .id = "confirmed in vain",
+	    .story = "a laggard builds a beginning in vain, and the next is beyond its log",
+	    .mode = "neobft",
+	    .clients = 24,
+	    .operations = 4000,
+	    .lost = R(3),
+	    .answered_ns = 5000 * MS,
+	    .rules =
+		{
+		    {.type = NEOBFT_VIEW_CONFIRM,
+			.from = R(0),
+			VIEW(1),
+			.times = 1,
+			.lasting = true,
+			.act = SCENARIO_FAULT,
+			.fault = {.kind = FAULT_CRASH, .from = R(3), .end_ns = FAULT_NEVER / 2}},
+		    {.type = NEOBFT_SYNC, .to = R(0), .until = 1, .act = SCENARIO_DROP},
+		    {.type = NEOBFT_STABLE, .to = R(0), .until = 1, .act = SCENARIO_DROP},
+		    {.type = MESSAGE_ORDERED,
+			.to = R(1) | R(3),
+			.like = is_beyond_28,
+			.until = 1,
+			.act = SCENARIO_DROP},
+		    {.type = NEOBFT_VIEW_START, .to = R(3), VIEW(1), .act = SCENARIO_DROP},
+		},
+	    .expect = view_moved,
+	};
+	scenario_tell(&s);
+}
+
 static const struct unit_story stories[] = {
+    STORY(laggard_confirms_in_vain),
     STORY(drop_one),
     STORY(drop_all),
     STORY(reordered),

@@ -394,10 +394,10 @@ bool
 neobft_remember_accepted(const void *self, struct delivery *d)
 {
 	const struct neobft *r = self;
-	const struct message_header *h =
-	    d->seq <= r->top && !r->stranded ? neobft_log_read(r, d->seq) : NULL;
-	if (h == NULL)
+	/* Until a view has a stable checkpoint, replay ends among the entries of earlier ones. */
+	if (d->seq > r->top || r->stranded || !is_kept(r, d->seq))
 		return false;
+	const struct message_header *h = (const void *)neobft_log_bytes(r, d->seq);
 	d->batch = (const uint8_t *)(h + 1);
 	d->batch_size =
 	    h->size - (uint32_t)sizeof(*h) - proof_size(h->proof, r->me.config.replicas_count);

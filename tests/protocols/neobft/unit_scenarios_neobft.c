@@ -2,6 +2,8 @@
 /* NeoBFT by itself: the scenarios of neobft_scripts.h and neobft_liar_scripts.h. */
 #include "tests/protocols/neobft/neobft_liar_scripts.h"
 
+#include "protocols/neobft/replica.h"
+
 enum { CLIENT_NODES = 2, SPARE = 4 };
 
 TELL(drop_one)
@@ -200,7 +202,41 @@ laggard_confirms_in_vain(void)
 	scenario_tell(&s);
 }
 
+/* Would an offline backup get from the stable checkpoint across a beginning to the log's end? */
+static bool
+tail_spans_views(struct sim *sim)
+{
+	const struct sim_node *node = &sim->nodes[0];
+	const struct neobft *r = node_machine(node, 0);
+	struct delivery d = {.seq = r->stable + 1};
+	while (node->machine->accepted(r, &d))
+		d.seq++;
+	return r->stable + 1 < r->start.seq && d.seq > r->top;
+}
+
+static void
+former_view_is_backed_up(void)
+{
+	const struct scenario s = {
+	    .id = "former view",
+	    .story = "a view begins, and what the last one has answered is not stable yet",
+	    .mode = "neobft",
+	    .disk = true,
+	    .rules =
+		{
+		    {.type = NEOBFT_SYNC, .at_ns = 50 * MS, .until = 3, .act = SCENARIO_DROP},
+		    {.at_ns = 120 * MS,
+			.act = SCENARIO_FAULT,
+			.fault = {.kind = FAULT_AMNESIA, .from = S(0), .end_ns = MS}},
+		    {.after = 2, .when = tail_spans_views, .act = SCENARIO_COUNT},
+		},
+	    .expect = view_moved,
+	};
+	scenario_tell(&s);
+}
+
 static const struct unit_story stories[] = {
+    STORY(former_view_is_backed_up),
     STORY(laggard_confirms_in_vain),
     STORY(drop_one),
     STORY(drop_all),

@@ -60,6 +60,8 @@ void
 neobft_begin_adopt(struct neobft *r, struct outbox *out)
 {
 	check(neobft_awaits_state(r));
+	for (uint32_t i = 0; i < NEOBFT_UNSTABLE_MAX; i++)
+		r->buried += r->recent[i] > r->anchor;
 	r->begun = r->next;
 	neobft_begin_take(r, out);
 	neobft_log_restart(r);
@@ -87,7 +89,7 @@ build(struct neobft *r, uint64_t seq, struct outbox *out)
 			return NULL;
 		return r->tail ? r->tail32 : r->start.state32;
 	}
-	if (r->tail || r->delivered >= seq) {
+	if (r->tail || r->delivered >= seq || neobft_execute_is_crowded(r)) {
 		neobft_execute_undo(r, out);
 	} else {
 		r->starting = true;

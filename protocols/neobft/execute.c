@@ -3,6 +3,10 @@
  * What is in the log is executed at once, and answered (SIGCOMM'23, section 5.3): "replicas then
  * speculatively execute the request". What was executed in vain is undone back to the anchor, and
  * the rest executed again. See replica.h. One core.
+ *
+ * The engine evicts checkpoints beyond those that it has planned for, and a liar can add PROBEs and
+ * beginnings while none becomes stable. So takes_checkpoint() bounds those above the anchor, and
+ * neobft_execute_undo() releases those below it: together at most 2 * NEOBFT_UNSTABLE_MAX + 2.
  */
 #include "engine/api/batch.h"
 #include "protocols/common/replies.h"
@@ -38,6 +42,11 @@ recent_cut(struct neobft *r, uint64_t seq)
 		memmove(r->recent + 1, r->recent, sizeof(r->recent) - sizeof(*r->recent));
 		r->recent[0] = 0;
 	}
+	/* They may not be taken again, and then must not become the anchor. */
+	for (uint32_t i = 0; i < NEOBFT_VOTES_KEPT; i++) {
+		if (r->own[i].seq > seq)
+			r->own[i] = (struct vote){0};
+	}
 }
 
 static bool
@@ -67,7 +76,21 @@ whole_note(struct neobft *r, const struct delivery *d)
 	}
 }
 
-/* An ORDERED without a request is there for the checkpoint behind it. */
+/*
+ * An ORDERED without a request is there for the checkpoint behind it. Building a beginning or
+ * retracing cannot wait for stable ones, so it skips those that this replica cannot have voted for.
+ * After a restart the anchor may be up to two intervals older than a periodic vote.
+ */
+static bool
+takes_checkpoint(const struct neobft *r, const struct delivery *d)
+{
+	bool periodic = d->seq % r->interval == 0;
+	if ((!periodic && d->batch_size != 0) || d->seq < r->anchor)
+		return false;
+	return r->recent[0] <= r->anchor || d->seq == r->retrace ||
+	       (periodic && d->seq <= min_u64(r->voted, r->anchor + 2 * r->interval));
+}
+
 static void
 slot_fill(struct neobft *r, uint64_t seq, struct delivery *d)
 {
@@ -80,7 +103,7 @@ slot_fill(struct neobft *r, uint64_t seq, struct delivery *d)
 	d->batch = (const uint8_t *)(h + 1);
 	d->batch_size =
 	    h->size - (uint32_t)sizeof(*h) - proof_size(h->proof, r->me.config.replicas_count);
-	d->checkpoint = seq % r->interval == 0 || d->batch_size == 0;
+	d->checkpoint = takes_checkpoint(r, d);
 	whole_note(r, d);
 }
 
@@ -203,6 +226,12 @@ neobft_execute_on_executed(struct neobft *r, const struct executed *e, struct ou
 
 /* ---- moves ---------------------------------------------------------------------------------- */
 
+bool
+neobft_execute_is_crowded(const struct neobft *r)
+{
+	return r->buried >= NEOBFT_UNSTABLE_MAX;
+}
+
 void
 neobft_execute_undo(struct neobft *r, struct outbox *out)
 {
@@ -210,6 +239,15 @@ neobft_execute_undo(struct neobft *r, struct outbox *out)
 	struct delivery *d = outbox_deliver(out);
 	d->kind = DELIVERY_ROLLBACK;
 	d->seq = r->anchor;
+	/* A transfer to a state that is here is a rollback that also releases all before it.
+	   DELIVERY_STABLE would be wrong, since a later view may bypass this beginning. */
+	if (neobft_execute_is_crowded(r)) {
+		check(r->anchor == r->start.seq);
+		d->kind = DELIVERY_TRANSFER;
+		d->supersedes = true;
+		memcpy(d->digest, r->start.state32, 32);
+		r->buried = 0;
+	}
 	r->moving = true;
 	r->starting = false;
 	r->figures.rollbacks++;
@@ -255,6 +293,9 @@ neobft_execute_on_state(struct neobft *r, const struct moved *moved, struct outb
 	}
 	if (!r->stranded && fetched.seq != 0) {
 		r->anchor = fetched.seq;
+		r->buried = 0;
+		/* A snapshot counts as stable, but may be of a beginning that is now bypassed. */
+		r->stable = min_u64(r->stable, fetched.seq);
 		r->top = r->top > fetched.seq ? r->top : fetched.seq;
 		neobft_remember_installed(r, &fetched, ahead);
 		neobft_log_restart(r);

@@ -35,7 +35,7 @@ enum {
 	   the view's beginning. So f + 1 who remember have one in common that they know to be
 	   stable. */
 	NEOBFT_VOTES_KEPT = 8,
-	NEOBFT_UNSTABLE_MAX = 4, /* checkpoints above the stable one; the engine keeps each */
+	NEOBFT_UNSTABLE_MAX = 4, /* checkpoints above the stable one: see execute.c */
 	NEOBFT_BUNDLE_SIZE = 16384,
 	NEOBFT_BUNDLES_MAX = 4, /* with the executor at once */
 	NEOBFT_SOURCES_MAX = 16,
@@ -186,8 +186,9 @@ struct neobft {
 	/* Checkpoints. */
 	struct vote own[NEOBFT_VOTES_KEPT];   /* taken, and perhaps not voted for */
 	uint64_t recent[NEOBFT_UNSTABLE_MAX]; /* slots of the last ones delivered, oldest first */
-	struct vote proven;		      /* the last that q have */
-	struct vote fetching;		      /* seq 0: no state is fetched */
+	uint32_t buried; /* unstable ones kept up to the anchor; exact below NEOBFT_UNSTABLE_MAX */
+	struct vote proven;   /* the last that q have */
+	struct vote fetching; /* seq 0: no state is fetched */
 
 	/* Recovery. */
 	uint64_t nonce;	     /* of this life */
@@ -348,6 +349,8 @@ bool neobft_execute_ready(const struct neobft *r);
 void neobft_execute_deliver(struct neobft *r, struct outbox *out);
 void neobft_execute_on_executed(struct neobft *r, const struct executed *e, struct outbox *out);
 void neobft_execute_on_state(struct neobft *r, const struct moved *moved, struct outbox *out);
+/* Must neobft_execute_undo() release old checkpoints before another beginning is built? */
+bool neobft_execute_is_crowded(const struct neobft *r);
 /* Back to the anchor. */
 void neobft_execute_undo(struct neobft *r, struct outbox *out);
 void neobft_execute_fetch(struct neobft *r, const struct vote *target, struct outbox *out);

@@ -160,7 +160,9 @@ neobft_sync_vote(struct neobft *r, const struct vote *vote, struct outbox *out)
 {
 	if (!vote_keep(r, neobft_self(r), vote))
 		return;
-	r->news |= NEOBFT_NEWS_STATE;
+	/* A vote for a PROBE waits until `stable` is on disk: takes_checkpoint() needs that. */
+	bool probed = vote->seq % r->interval != 0 && vote->seq != r->start.seq;
+	r->news |= probed ? NEOBFT_NEWS_SAID : NEOBFT_NEWS_STATE;
 	r->voted = vote->seq > r->voted ? vote->seq : r->voted;
 	vote_say(r, member_others(&r->me), vote, out);
 	judge(r, vote, out);
@@ -251,6 +253,7 @@ neobft_sync_settle(struct neobft *r, struct outbox *out)
 	if (proven->seq > r->start.seq)
 		backoff_ease(r);
 	r->stable = proven->seq;
+	r->buried = 0;
 	r->trusted_ns = r->me.now_ns;
 	r->anchor = proven->seq > r->anchor ? proven->seq : r->anchor;
 	neobft_remember_settled(r, own);

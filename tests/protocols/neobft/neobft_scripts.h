@@ -25,6 +25,14 @@ figures_of(struct sim *sim, const char *name, uint64_t least)
 	return sum >= least ? NULL : name;
 }
 
+static inline void
+probe_write(struct scenario_letter *l)
+{
+	l->letter->header->type = NEOBFT_PROBE;
+	l->letter->proof = PROOF_MAC;
+	l->letter->body_size = 0;
+}
+
 /* ---- numbers that are missing ------------------------------------------------------------------
  */
 

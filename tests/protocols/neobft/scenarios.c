@@ -273,14 +273,6 @@ liar_drips_dropped_numbers(void)
 	});
 }
 
-static void
-probe_write(struct scenario_letter *l)
-{
-	l->letter->header->type = NEOBFT_PROBE;
-	l->letter->proof = PROOF_MAC;
-	l->letter->body_size = 0;
-}
-
 static bool
 last_has_recovered(struct sim *sim)
 {

@@ -235,7 +235,110 @@ former_view_is_backed_up(void)
 	scenario_tell(&s);
 }
 
+/* Replica 3 has PROBEs numbered, and makes each view begin further on. None becomes stable. */
+static struct pile {
+	uint32_t interval;
+	uint64_t slots; /* that the liar claims in each view */
+	uint64_t view;	/* the last in which it does; that beginning is built in vain */
+	bool disk;	/* all lose their power after that view */
+} pile;
+
+static void
+bound_inflate(struct scenario_letter *l)
+{
+	const struct neobft *r = node_machine(&l->sim->nodes[3], 0);
+	struct message_header *h = l->letter->header;
+	h->seq = r->start.seq + (h->view < pile.view ? pile.slots : 1);
+	const struct leaving leaving = {.rank = r->start.rank, .seen = h->seq};
+	memcpy(h->digest, &leaving, sizeof(leaving));
+}
+
+/* Without TICKs a view ends soon. The first one lasts until there are enough PROBEs. */
+static bool
+is_lost_while_piling(struct sim *sim, const struct message_header *h, uint16_t to)
+{
+	if (to >= sim->replicas_count)
+		return h->type == MESSAGE_REQUEST;
+	const struct neobft *r = node_machine(&sim->nodes[to], 0);
+	return h->type == NEOBFT_SYNC || (h->type == MESSAGE_TICK && r->active) ||
+	       (h->type == NEOBFT_WISH && sim->now_ns < 5 * (pile.slots + 2) * MS) ||
+	       (h->type == NEOBFT_VIEW_CONFIRM && h->view == pile.view);
+}
+
+static bool
+pile_is_left(struct sim *sim)
+{
+	const struct neobft *r = node_machine(&sim->nodes[0], 0);
+	return r->me.view > pile.view && r->tail && r->anchor > (pile.view / 2) * pile.slots;
+}
+
+static bool
+checkpoints_overflow(struct sim *sim)
+{
+	for (uint16_t i = 0; i < 3; i++) {
+		if (sim->nodes[i].up && sim->nodes[i].replica->executor.state.undo.marks_count >
+					    sim->plan.executor.checkpoints_max)
+			sim_fail(sim, "replica %u has more checkpoints than were planned", i);
+	}
+	return false;
+}
+
+static void
+pile_tell(struct pile p)
+{
+	pile = p;
+	const struct scenario s = {
+	    .id = "anchor kept",
+	    .story = "unstable checkpoints pile up, and then all must return to their anchor",
+	    .mode = "neobft",
+	    .operations = 30,
+	    .disk = p.disk,
+	    .settings = {.checkpoint_interval = p.interval},
+	    .faulty = R(3),
+	    .horizon_ns = (1300 + 5 * p.slots + 90 * p.view) * MS,
+	    .answered_ns = 5000 * MS,
+	    .rules =
+		{
+		    {.when = pile_is_left,
+			.act = p.disk ? SCENARIO_FAULT : SCENARIO_COUNT,
+			.fault = {.kind = FAULT_POWER, .from = REPLICAS, .end_ns = MS}},
+		    {.every_ns = 5 * MS,
+			.times = UINT32_MAX,
+			.until = 1,
+			.act = SCENARIO_FORGE,
+			.mutate = probe_write,
+			.fault = {.from = R(3), .to = S(0)}},
+		    {.like = is_lost_while_piling, .until = 1, .act = SCENARIO_DROP},
+		    {.from = R(3), .after = 1, .lasting = true, .act = SCENARIO_DROP},
+		    {.type = NEOBFT_VIEW_CHANGE,
+			.from = R(3),
+			.at_ns = 10 * MS,
+			.act = SCENARIO_MUTATE,
+			.mutate = bound_inflate},
+		    {.when = checkpoints_overflow, .lasting = true, .optional = true},
+		},
+	};
+	scenario_tell(&s);
+}
+
+static void
+anchor_outlasts_probes(void)
+{
+	pile_tell((struct pile){.interval = 16, .slots = 64, .view = 2});
+	pile_tell((struct pile){.interval = 16, .slots = 64, .view = 2, .disk = true});
+}
+
+static void
+anchor_outlasts_beginnings(void)
+{
+	pile_tell((struct pile){.interval = 1, .slots = 1, .view = 18});
+	pile_tell((struct pile){.interval = 2, .slots = 4, .view = 10});
+	pile_tell((struct pile){.interval = 8, .slots = 1, .view = 26, .disk = true});
+}
+
 static const struct unit_story stories[] = {
+    STORY(anchor_outlasts_probes),
+    STORY(anchor_outlasts_beginnings),
     STORY(former_view_is_backed_up),
     STORY(laggard_confirms_in_vain),
     STORY(drop_one),

@@ -144,13 +144,14 @@ neobft_remember_settled(struct neobft *r, const struct vote *state)
 	r->news |= NEOBFT_NEWS_STATE;
 }
 
-/* One that had been executed here before was not sent, and there is no snapshot of it. */
+/* The entries that lead to a state that was here stay, unless their room is needed. */
 void
 neobft_remember_installed(struct neobft *r, const struct vote *state, bool ahead)
 {
 	r->installed = *state;
 	r->news |= NEOBFT_NEWS_STATE;
-	if (ahead || !is_whole(r, r->floor, state->seq))
+	bool full = r->top + 1 >= r->floor + r->slots_count;
+	if (ahead || full || !is_whole(r, r->floor, state->seq))
 		r->floor = state->seq;
 }
 

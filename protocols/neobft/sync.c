@@ -264,6 +264,22 @@ neobft_sync_settle(struct neobft *r, struct outbox *out)
 	neobft_log_advance(r);
 }
 
+/*
+ * Between views, a replica executes again what it has voted for and undone: it may become stable,
+ * and only voters need have it. True: execution is under way, and a transfer would abandon it.
+ */
+static bool
+votes_retrace(struct neobft *r)
+{
+	if (r->active || r->stranded || r->fetching.seq != 0)
+		return false;
+	if (r->moving || r->starting || r->retrace != 0 || r->executed < r->delivered)
+		return true;
+	if (!r->tail && r->delivered < r->voted && r->voted <= r->top)
+		r->retrace = r->voted;
+	return r->retrace != 0;
+}
+
 void
 neobft_sync_catch_up(struct neobft *r, struct outbox *out)
 {
@@ -276,7 +292,9 @@ neobft_sync_catch_up(struct neobft *r, struct outbox *out)
 	/* Only a stable checkpoint makes room, and none is settled below a tail. */
 	uint64_t reached = r->active ? r->executed : full ? r->stable : r->top;
 	bool needed = r->stranded || r->fetching.seq != 0 || best->seq > reached;
-	if (!needed || r->nonce == 0 || neobft_awaits_state(r))
+	/* With a journal, a snapshot of the beginning frees the entries that lead there. */
+	needed |= r->me.config.durable && !r->active && full && r->floor < r->start.seq;
+	if (r->nonce == 0 || neobft_awaits_state(r) || votes_retrace(r) || !needed)
 		return;
 	/* Before the first view the target is the empty state, which only cancels a transfer. */
 	if (r->start.rank == 0 && r->fetching.seq == 0)

@@ -336,7 +336,114 @@ anchor_outlasts_beginnings(void)
 	pile_tell((struct pile){.interval = 8, .slots = 1, .view = 26, .disk = true});
 }
 
+static void
+seen_inflate(struct scenario_letter *l)
+{
+	const struct leaving leaving = {.rank = 1, .seen = 1000};
+	memcpy(l->letter->header->digest, &leaving, sizeof(leaving));
+}
+
+static bool
+logs_are_full_above(struct sim *sim, uint64_t stable)
+{
+	for (uint16_t i = 0; i < 3; i++) {
+		const struct neobft *r = node_machine(&sim->nodes[i], 0);
+		if (r->active || r->made.rank != 2 || r->stable != stable || r->top < stable + 32)
+			return false;
+	}
+	return true;
+}
+
+static bool
+logs_are_full(struct sim *sim)
+{
+	return logs_are_full_above(sim, 1);
+}
+
+static bool
+logs_are_full_again(struct sim *sim)
+{
+	return logs_are_full_above(sim, 8);
+}
+
+static void
+votes_outlast_a_step_back(void)
+{
+	const struct scenario s = {
+	    .id = "votes undone",
+	    .story = "all step back to a stable checkpoint, and then the next becomes stable",
+	    .mode = "neobft",
+	    .clients = 24,
+	    .operations = 4000,
+	    .faulty = R(3),
+	    .answered_ns = 5000 * MS,
+	    .rules =
+		{
+		    {.when = logs_are_full},
+		    {.after = 1, .when = logs_are_full_again},
+		    {.from = R(3), .after = 2, .lasting = true, .act = SCENARIO_DROP},
+		    {.type = NEOBFT_SYNC, .seq = SCENARIO_IS(8), .until = 1, .act = SCENARIO_DROP},
+		    {.type = NEOBFT_SYNC, .seq = SCENARIO_IS(16), .until = 2, .act = SCENARIO_DROP},
+		    {.type = NEOBFT_VIEW_CONFIRM, VIEW(1), .act = SCENARIO_DROP},
+		    {.type = NEOBFT_WISH, VIEW(2), .act = SCENARIO_DROP},
+		    {.type = NEOBFT_VIEW_CHANGE,
+			.from = R(3),
+			VIEW(1),
+			.act = SCENARIO_MUTATE,
+			.mutate = seen_inflate},
+		},
+	};
+	scenario_tell(&s);
+}
+
+/* View 1 begins at slot 46, without replica 2. Replica 0 has room up to slot 49. */
+static bool
+is_lost_while_cramping(struct sim *sim, const struct message_header *h, uint16_t to)
+{
+	if (to >= sim->replicas_count || !sim->nodes[to].up)
+		return false;
+	const struct neobft *r = node_machine(&sim->nodes[to], 0);
+	if (h->type == NEOBFT_SYNC || h->type == NEOBFT_STABLE)
+		return h->view == 0 ? to == 0 && h->seq > 1 : h->sender == 3 && to != 1;
+	if (h->type == NEOBFT_VIEW_CONFIRM || h->type == NEOBFT_VIEW_BEGUN)
+		return to == 2 && h->view == 1 && r->me.view < 2;
+	return h->type == MESSAGE_ORDERED && r->start.rank == 1 && h->seq > 44;
+}
+
+static bool
+second_is_beyond_49(struct sim *sim)
+{
+	return scenario_figure(sim, 1, "executed_seq") > 49;
+}
+
+static void
+beginning_at_the_logs_end(void)
+{
+	const struct scenario s = {
+	    .id = "cramped",
+	    .story = "a laggard's log is full of what leads to a beginning that it cannot settle",
+	    .mode = "neobft",
+	    .clients = 24,
+	    .operations = 4000,
+	    .disk = true,
+	    .lost = R(3),
+	    .answered_ns = 5000 * MS,
+	    .rules =
+		{
+		    {.when = second_is_beyond_49,
+			.lasting = true,
+			.act = SCENARIO_FAULT,
+			.fault = {.kind = FAULT_CRASH, .from = R(3), .end_ns = FAULT_NEVER / 2}},
+		    {.like = is_lost_while_cramping, .act = SCENARIO_DROP},
+		},
+	    .expect = view_moved,
+	};
+	scenario_tell(&s);
+}
+
 static const struct unit_story stories[] = {
+    STORY(votes_outlast_a_step_back),
+    STORY(beginning_at_the_logs_end),
     STORY(anchor_outlasts_probes),
     STORY(anchor_outlasts_beginnings),
     STORY(former_view_is_backed_up),

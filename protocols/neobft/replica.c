@@ -134,6 +134,7 @@ on_status(struct neobft *r, const struct message *m, struct outbox *out)
 	const struct standing standing = said.standing;
 	struct peer *p = &r->peers[h->sender];
 	p->heard_ns = r->me.now_ns;
+	p->executed = h->seq;
 	if (set_has(set_join(standing.hears, said.hears_upper), r->me.config.self))
 		p->linked_ns = r->me.now_ns;
 	if (standing.early != 0) {

@@ -84,7 +84,8 @@ struct stand {
 struct peer {
 	uint64_t wish;
 	uint64_t rank;	    /* of its log: the highest that a STATUS has told */
-	uint64_t heard_ns;  /* when its last STATUS came */
+	uint64_t executed;  /* by its last STATUS */
+	uint64_t heard_ns;  /* when that came */
 	uint64_t linked_ns; /* when it last said that it hears this replica and can lead */
 	uint64_t lagged_ns; /* when it last sent an early STATUS; 0: never */
 	struct stand stand;

@@ -348,12 +348,23 @@ is_outrun(const struct neobft *r)
 	return r->sources[neobft_source(r)].first > neobft_number_of(r, r->top + 1);
 }
 
-/* Has the view's sequencer failed, or dropped the view's first number? */
+static bool
+some_peer_is_ahead(const struct neobft *r)
+{
+	for (uint32_t i = 0; i < r->me.config.replicas_count; i++) {
+		const struct peer *p = &r->peers[i];
+		if (p->rank == r->start.rank && p->executed > r->top && !is_unlinked(r, i))
+			return true;
+	}
+	return false;
+}
+
+/* Has the view's sequencer failed, or dropped the view's first number or one that no peer has? */
 static bool
 is_starved(const struct neobft *r)
 {
 	return !neobft_log_is_fed(r) ||
-	       (is_outrun(r) && r->top == r->start.seq &&
+	       (is_outrun(r) && (r->top == r->start.seq || !some_peer_is_ahead(r)) &&
 		   r->me.now_ns - r->top_ns > r->me.config.view_timeout_ns);
 }
 

@@ -475,7 +475,7 @@ static inline struct batch
 attacker_batch(uint64_t *memory, uint32_t count)
 {
 	struct batch batch = {.data = (uint8_t *)memory, .capacity = 1200};
-	/* The largest begin with a time, too: the clocks here say 0, so some are too far ahead. */
+	/* The largest begin with a time, too: the clocks here say 1, so some are too far ahead. */
 	if (count == 3) {
 		batch_time_write(batch.data, in.size % 3 * BATCH_TIME_AHEAD_US);
 		batch.size = BATCH_TIME_SIZE;
@@ -786,6 +786,7 @@ node_open(uint16_t index, const struct protocol *protocol)
 	n->inbox_count = 0;
 	n->envelopes_out = 0;
 	check(replica_open(&n->replica, &r) == 0);
+	n->replica.shard->wall_us = 1; /* in a striped batch, 0 means that it has no time */
 }
 
 static void

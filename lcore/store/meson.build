@@ -4,7 +4,7 @@ lib_dump = static_library('dump', 'dump/copier.c', 'dump/copier_stream.c', 'dump
   'dump/file.c', 'dump/lists.c', 'dump/loader.c', 'dump/private.c', 'dump/reply.c',
   'dump/watch.c', include_directories: root_inc, link_with: [lib_engine, lib_crypto])
 backup_sources = files('command/backup.c', 'command/diff.c', 'command/migrate.c', 'dump/cluster.c',
-  'dump/offline.c', 'dump/offline_plan.c', 'dump/online.c', 'dump/redis.c')
+  'dump/offline.c', 'dump/offline_plan.c', 'dump/online.c', 'dump/redis.c', 'dump/replay.c')
 command_sources = files('command/command.c', 'command/clients.c', 'command/console.c',
   'command/members.c', 'command/draft.c', 'command/folder.c',
   'command/grow.c', 'command/init.c', 'command/start.c', 'command/status.c',

@@ -16,7 +16,7 @@
 #include "lcore/host/disk.h"
 #include "lcore/store/dump/offline_plan.h"
 #include "lcore/store/dump/private.h"
-#include "lcore/store/dump/rank.h"
+#include "lcore/store/dump/replay.h"
 #include "lcore/store/member/member.h"
 
 enum { ENVELOPES = 4096, ENVELOPE_SIZE = 2048, FOLDER_SIZE = PATH_MAX + 32 };
@@ -87,29 +87,13 @@ transmit(void *self, struct send *sends, uint32_t count)
 		o.free[o.free_count++] = sends[i].owner;
 }
 
-/* Covers all inputs of execution. Outside a chain's blocks, flags and proofs may differ. */
-static uint32_t
-batch_sum(const struct executor_batch *batch)
-{
-	if (o.plan.program.protocol->traits.rotates)
-		return crc32c(batch->data, batch->size);
-	uint32_t sum = crc32c(&o.replica.executor.header->time_us, sizeof(uint64_t));
-	struct batch_cursor cursor = batch_cursor(batch->data, batch->size);
-	for (struct message m; batch_next(&cursor, &o.replica.executor.scope, &m);) {
-		const uint64_t words[] = {
-		    sum, m.header->sender, m.header->seq, crc32c(m.body, m.body_size)};
-		sum = crc32c(words, sizeof(words));
-	}
-	return sum;
-}
-
 static void
 batch_seen(void *context, const struct executor_batch *batch)
 {
 	const struct executor *e = &o.replica.executor;
 	(void)context;
 	dump_progress("replaying the journal, at position", batch->position, 0);
-	o.sums[batch->position % RANK_SUMS] = batch_sum(batch);
+	o.sums[batch->position % RANK_SUMS] = replay_sum(o.plan.program.protocol, e, batch);
 	bool first = batch->data <= e->cursor.at; /* The cursor begins behind the batch's time. */
 	if (first)
 		o.batch_first = batch->position;
@@ -249,7 +233,6 @@ journal_replay_all(const struct journal_owner *owner, struct finding *f)
 	static const struct executor_observer observer = {
 	    .batch = batch_seen, .checkpoint = checkpoint_seen};
 	const struct plan *plan = &o.plan.plan;
-	const struct archive *a = &o.replica.archive;
 	struct replica_config *c = &o.config;
 	c->shard = plan_shard(plan, o.plan.program.protocol, replica_bit(owner->replica));
 	c->shard.protocol = &o.protocol;
@@ -265,55 +248,8 @@ journal_replay_all(const struct journal_owner *owner, struct finding *f)
 	c->archive = plan->archive;
 	c->archive.disk = o.epoch_disk != NULL ? o.epoch_disk : o.disk;
 	c->archive.owner = *owner;
-	c->archive.journal_size_min = 0;
 	c->archive.error = o.error;
-	(void)snprintf(o.error, sizeof(o.error), "not enough memory");
-	bool resumed = replica_resume(&o.replica, c) == 0;
-	bool replayed = o.replica.shard != NULL && !o.replica.shard->remembering && !a->forgets;
-	f->tail_damaged = a->journal != NULL && journal_tail(a->journal) == JOURNAL_TAIL_DAMAGED;
-	/* A start would enlarge a full journal, and that changes nothing here. */
-	if (a->forgets || a->lost)
-		(void)snprintf(f->damage, sizeof(f->damage), "%s",
-		    a->damage[0] != '\0' ? a->damage : "it had lost its memory, and not recovered");
-	else if (!resumed && strstr(o.error, strerror(EROFS)) == NULL)
-		memcpy(f->damage, o.error, sizeof(f->damage));
-	else if (o.replica.transfer.active || shard_recovering(o.replica.shard))
-		(void)snprintf(f->damage, sizeof(f->damage), "it was catching up with the others");
-	return replayed;
-}
-
-static void
-tail_execute(struct finding *f)
-{
-	struct replica *r = &o.replica;
-	struct executor *e = &r->executor;
-	const struct machine *machine = r->shard->config.machine;
-	uint64_t executed = e->statistics.executed;
-	while (machine->accepted != NULL) {
-		uint64_t position = executor_position(e);
-		struct delivery d = {.seq = position / o.protocol.instances_count + 1};
-		if (!machine->accepted(
-			r->shard->machines[position % o.protocol.instances_count], &d))
-			break;
-		executor_begin(
-		    e, &(struct executor_batch){
-			   .position = position + 1, .data = d.batch, .size = d.batch_size});
-		while (executor_next(e, r->results, SLICE_RESULTS_MAX) > 0)
-			continue;
-	}
-	f->operations = e->statistics.executed - executed;
-	/* In Byzantine modes, correct replicas have executed whatever was acknowledged. */
-	uint32_t count = o.protocol.instances_count;
-	if (machine->accepted == NULL ||
-	    o.plan.program.protocol->fault_model == TOLERATES_BYZANTINE)
-		return;
-	for (uint32_t i = 0; i < count; i++) {
-		uint64_t at = executor_position(e) + i;
-		while (machine->accepted(
-		    r->shard->machines[at % count], &(struct delivery){.seq = at / count + 1}))
-			at += count;
-		f->gaps[at % count] = at + 1;
-	}
+	return replay_journal(&o.replica, c, f->damage, &f->tail_damaged);
 }
 
 /* A member's journal is that of its snapshot's epoch. Sets f->damage if it has none. */
@@ -357,13 +293,6 @@ machines_plan(const struct journal_owner *owner)
 	return crypto_start();
 }
 
-static uint64_t
-log_view(void)
-{
-	const struct machine *m = o.replica.shard->config.machine;
-	return (m->log_view != NULL ? m->log_view : m->view)(o.replica.shard->machines[0]);
-}
-
 /* The executor has begun the batch with the excluded position: it gets the earlier part instead. */
 static void
 part_execute(struct finding *f)
@@ -379,7 +308,7 @@ part_execute(struct finding *f)
 		continue;
 	f->replayed = f->replayed != 0 ? f->replayed : o.part.position;
 	f->accepted = o.part.position;
-	f->view = log_view();
+	f->view = replay_view(&o.replica);
 	f->cut = true;
 }
 
@@ -411,8 +340,8 @@ state_rebuild(struct finding *f)
 	state_history_clear(&e->state);
 	f->replayed = executor_position(e);
 	if (replayed && f->damage[0] == '\0') {
-		f->view = log_view();
-		tail_execute(f);
+		f->view = replay_view(&o.replica);
+		f->operations = replay_tail(&o.replica, o.plan.program.protocol, f->gaps);
 	}
 	f->accepted = executor_position(e);
 	return f->accepted > 0 || e->epoch->number > 0 || f->damage[0] == '\0' ||
@@ -444,23 +373,16 @@ static struct {
 	const char *first; /* the directory whose cluster counts */
 	uint64_t cluster;
 	uint64_t tier; /* the epoch, with the top bit set unless the replica has diverged */
-	bool rotates;  /* this and the next: of that epoch's protocol */
-	bool speculative;
-	bool in_doubt;	     /* a log that was not taken may have further acknowledged writes */
+	struct rank_cluster terms; /* of that epoch */
+	struct rank_verdict verdict;
+	bool disputed;	     /* replicas have disagreed about the state */
 	replica_set intact;  /* the replicas that are neither damaged nor outdated */
 	uint32_t read_count; /* of any tier */
 	uint32_t count;
-	uint32_t best;
 	const char *paths[LIMIT_REPLICAS];
 	uint32_t indexes[LIMIT_REPLICAS];
 	struct rank_log logs[LIMIT_REPLICAS];
 } ranked;
-
-static bool
-is_speculative(const struct protocol *protocol)
-{
-	return protocol->sequencer != NULL || (protocol->flags & PROTOCOL_SPECULATIVE) != 0;
-}
 
 /*
  * Warns if the replica disagrees with its peers. True: it is known to have diverged. Sets
@@ -478,7 +400,7 @@ divergence_tell(bool *outdated)
 	bool disputed = recorded && runs.record.audit.disputed != 0;
 	*outdated =
 	    recorded && (runs.record.flags & (ROSTER_EMPTY | ROSTER_FORGETS | ROSTER_REFUTED)) != 0;
-	ranked.in_doubt |= diverged || disputed;
+	ranked.disputed |= diverged || disputed;
 	if (diverged)
 		dump_note(
 		    "WARNING: %s differs from the cluster's history, and ranks last. Keep "
@@ -507,29 +429,13 @@ damage_tell(const struct finding *f)
 		    "%s may have held later acknowledged writes than the backup has", o.folder);
 }
 
-/* As rank_unproven(), except for what --until leaves out. */
-static uint64_t
-position_unproven(uint32_t rivals_max)
-{
-	const struct rank_log *chosen = &ranked.logs[ranked.best];
-	uint64_t settled = rank_settled(ranked.logs, ranked.count, chosen, ranked.speculative);
-	uint64_t at = rank_unproven(ranked.logs, ranked.count, chosen, settled,
-	    o.plan.plan.protocol.instances_count, rivals_max);
-	return at != o.excluded ? at : 0;
-}
-
 static void
-doubts_tell(uint32_t best)
+doubts_tell(const struct rank_verdict *v)
 {
-	const struct protocol_config *p = &o.plan.plan.protocol;
-	uint64_t at = position_unproven(p->faults);
-	if (p->instances_count > 1 && at != 0)
-		dump_note("WARNING: a quorum's batch at position %lu may be left out", at);
+	if (v->left_out != 0)
+		dump_note("WARNING: a quorum's batch at position %lu may be left out", v->left_out);
 	for (uint32_t i = 0; i < ranked.count; i++) {
-		bool doubt = i != best && rank_is_in_doubt(&ranked.logs[best], &ranked.logs[i],
-					      ranked.speculative);
-		ranked.in_doubt |= doubt;
-		if (doubt)
+		if (set_has(v->doubts, i))
 			dump_note("WARNING: replica-%u of %s may hold acknowledged writes that the "
 				  "backup lacks: the logs differ or cannot be compared. Keep it "
 				  "(`oskr diff --help`)",
@@ -556,12 +462,10 @@ ranked_add(const char *path, const struct finding *f)
 	if (f->damage[0] == '\0' && !f->tail_damaged && !outdated)
 		ranked.intact |= replica_bit(f->replica);
 	ranked.tier = tier;
-	ranked.rotates = o.plan.program.protocol->traits.rotates;
-	ranked.speculative = is_speculative(o.plan.program.protocol);
+	ranked.terms = replay_cluster(o.plan.program.protocol, &o.plan.plan.protocol);
+	ranked.terms.excluded = o.excluded;
 	struct rank_log *log = &ranked.logs[ranked.count];
-	/* Where each slot has views of its own, no view outranks a rival log. */
-	bool unknown =
-	    f->damage[0] != '\0' || (o.plan.program.protocol->flags & PROTOCOL_LANES) != 0;
+	bool unknown = f->damage[0] != '\0' || !replay_views_rank(o.plan.program.protocol);
 	*log = (struct rank_log){
 	    f->snapshot, f->replayed, f->accepted, f->view, f->replica, {0}, unknown, {0}};
 	memcpy(log->sums, o.sums, sizeof(o.sums));
@@ -597,7 +501,7 @@ finding_tell(const struct finding *f)
 		    "of the last acknowledged writes; only the directories of %u replicas "
 		    "rule that out",
 		    needed);
-	if (is_speculative(protocol))
+	if (ranked.terms.speculative)
 		dump_note(
 		    "may be unacknowledged, or in another order than clients saw: the last writes, "
 		    "which %s accepts speculatively",
@@ -699,7 +603,7 @@ offline_open(const char *const *paths, uint32_t count)
 	crashes_catch();
 	ranked.tier = ranked.count = ranked.read_count = 0;
 	ranked.intact = 0;
-	ranked.in_doubt = false;
+	ranked.disputed = false;
 	ranked.first = NULL;
 	/* One that cannot be read may be the best, so only the operator may leave it out. */
 	for (uint32_t i = 0; i < count; i++) {
@@ -717,17 +621,15 @@ offline_open(const char *const *paths, uint32_t count)
 		(void)dump_fail("%s", late);
 		return NULL;
 	}
-	uint32_t best = ranked.rotates
-			    ? rank_choose(ranked.logs, ranked.count)
-			    : rank_choose_stable(ranked.logs, ranked.count, ranked.speculative);
+	ranked.verdict = rank_judge(ranked.logs, ranked.count, ranked.intact, &ranked.terms);
+	uint32_t best = ranked.verdict.best;
 	bool is_open = ranked.paths[best] == paths[count - 1] && ranked.indexes[best] == f.index;
 	if (!is_open &&
 	    (directory_open(ranked.paths[best]) == 0 || !folder_read(ranked.indexes[best], &f)))
 		return NULL;
 	if (ranked.read_count > 1)
 		dump_note("takes %s, the most advanced of %u", o.folder, ranked.read_count);
-	ranked.best = best;
-	doubts_tell(best);
+	doubts_tell(&ranked.verdict);
 	finding_tell(&f);
 	return &o.replica.executor;
 }
@@ -735,11 +637,7 @@ offline_open(const char *const *paths, uint32_t count)
 bool
 offline_is_complete(void)
 {
-	const struct protocol_config *p = &o.plan.plan.protocol;
-	/* Each instance may have had another quorum, so that only one replica has all batches. */
-	uint32_t spare = p->instances_count == 1 ? p->faults : 0;
-	uint32_t missing = p->replicas_count - set_count(ranked.intact);
-	return !ranked.in_doubt && missing <= spare && position_unproven(p->faults - missing) == 0;
+	return ranked.verdict.complete && !ranked.disputed;
 }
 
 const struct manifest *

@@ -254,4 +254,46 @@ rank_unproven(const struct rank_log *logs, uint32_t count, const struct rank_log
 	return 0;
 }
 
+struct rank_cluster {
+	uint32_t replicas_count;
+	uint32_t faults;
+	uint32_t instances_count;
+	bool rotates;
+	bool speculative;
+	uint64_t excluded; /* the first position that --until leaves out; 0: none */
+};
+
+struct rank_verdict {
+	uint32_t best;
+	replica_set doubts; /* the indexes of logs that may have further acknowledged batches */
+	uint64_t left_out;  /* the position of a quorum's batch that `best` may lack; 0: none */
+	bool complete;	    /* `best` has all that was acknowledged, unless a replica has lied */
+};
+
+/* Chooses a log and checks the choice. `intact`: the replicas whose logs have lost nothing. */
+static inline struct rank_verdict
+rank_judge(
+    const struct rank_log *logs, uint32_t count, replica_set intact, const struct rank_cluster *c)
+{
+	struct rank_verdict v = {0};
+	v.best =
+	    c->rotates ? rank_choose(logs, count) : rank_choose_stable(logs, count, c->speculative);
+	const struct rank_log *chosen = &logs[v.best];
+	for (uint32_t i = 0; i < count; i++) {
+		if (i != v.best && rank_is_in_doubt(chosen, &logs[i], c->speculative))
+			v.doubts |= replica_bit(i);
+	}
+	uint64_t settled = rank_settled(logs, count, chosen, c->speculative);
+	uint64_t at = rank_unproven(logs, count, chosen, settled, c->instances_count, c->faults);
+	v.left_out = c->instances_count > 1 && at != c->excluded ? at : 0;
+	/* Each instance may have had another quorum, so that only one replica has all batches. */
+	uint32_t spare = c->instances_count == 1 ? c->faults : 0;
+	uint32_t missing = c->replicas_count - set_count(intact);
+	if (v.doubts != 0 || missing > spare)
+		return v;
+	at = rank_unproven(logs, count, chosen, settled, c->instances_count, c->faults - missing);
+	v.complete = at == 0 || at == c->excluded;
+	return v;
+}
+
 #endif

@@ -270,14 +270,12 @@ struct rank_verdict {
 	bool complete;	    /* `best` has all that was acknowledged, unless a replica has lied */
 };
 
-/* Chooses a log and checks the choice. `intact`: the replicas whose logs have lost nothing. */
+/* Checks the choice of `best`. `intact`: the replicas whose logs have lost nothing. */
 static inline struct rank_verdict
-rank_judge(
-    const struct rank_log *logs, uint32_t count, replica_set intact, const struct rank_cluster *c)
+rank_prove(const struct rank_log *logs, uint32_t count, replica_set intact,
+    const struct rank_cluster *c, uint32_t best)
 {
-	struct rank_verdict v = {0};
-	v.best =
-	    c->rotates ? rank_choose(logs, count) : rank_choose_stable(logs, count, c->speculative);
+	struct rank_verdict v = {.best = best};
 	const struct rank_log *chosen = &logs[v.best];
 	for (uint32_t i = 0; i < count; i++) {
 		if (i != v.best && rank_is_in_doubt(chosen, &logs[i], c->speculative))
@@ -293,6 +291,21 @@ rank_judge(
 		return v;
 	at = rank_unproven(logs, count, chosen, settled, c->instances_count, c->faults - missing);
 	v.complete = at == 0 || at == c->excluded;
+	return v;
+}
+
+/* Takes the log that ranks first, unless only another one can be proven complete. */
+static inline struct rank_verdict
+rank_judge(
+    const struct rank_log *logs, uint32_t count, replica_set intact, const struct rank_cluster *c)
+{
+	uint32_t first =
+	    c->rotates ? rank_choose(logs, count) : rank_choose_stable(logs, count, c->speculative);
+	struct rank_verdict v = rank_prove(logs, count, intact, c, first);
+	for (uint32_t i = 0; i < count && !v.complete; i++) {
+		struct rank_verdict other = rank_prove(logs, count, intact, c, i);
+		v = other.complete ? other : v;
+	}
 	return v;
 }
 

@@ -384,6 +384,21 @@ a_proven_log_lacks_nothing(void)
 	CU_ASSERT(proven > SEEDS / 10);
 }
 
+/* The last log ranks first, but has replayed too little to be compared with the others. */
+static void
+a_provable_log_is_preferred(void)
+{
+	const struct rank_cluster cluster = {
+	    .replicas_count = 3, .faults = 1, .instances_count = 1};
+	for (uint32_t i = 0; i < 3; i++)
+		logs[i] =
+		    (struct rank_log){.snapshot = 4, .replayed = 8, .accepted = 8, .replica = i};
+	logs[2].snapshot = logs[2].replayed = 0;
+	struct rank_verdict verdict = rank_judge(logs, 3, set_below(3), &cluster);
+	CU_ASSERT(verdict.complete && verdict.best != 2);
+	CU_ASSERT_EQUAL(rank_choose_stable(logs, 3, false), 2);
+}
+
 static const struct unit_story stories[] = {
     {"acknowledged blocks are kept", acknowledged_blocks_are_kept},
     {"two rivals lose", two_rivals_lose},
@@ -395,6 +410,7 @@ static const struct unit_story stories[] = {
     {"a stale batch of a sibling loses", a_stale_batch_of_a_sibling_loses},
     {"a proven log lacks nothing", a_proven_log_lacks_nothing},
     {"no history loses writes silently", no_history_loses_writes_silently},
+    {"a provable log is preferred", a_provable_log_is_preferred},
 };
 
 UNIT_MAIN("backup_rank", stories)

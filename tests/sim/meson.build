@@ -165,6 +165,10 @@ endif
 test('handover', executable('handover', 'handover.c', kwargs: sim_build),
   suite: ['sim', 'simulated'], env: untouched, timeout: 300)
 
+test('sim_offline', executable('unit_offline', 'unit_offline.c', '../../lcore/store/dump/replay.c',
+    kwargs: sim_build, link_args: '-Wl,--wrap=plan_make,--wrap=workload_open'),
+  suite: ['sim', 'simulated', 'long'], env: untouched, timeout: 900)
+
 many_replicas = executable('many_replicas', 'many_replicas.c', kwargs: sim_build)
 if get_option('b_sanitize') == 'none'
   foreach mode : modes

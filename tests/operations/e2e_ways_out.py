@@ -145,7 +145,14 @@ def all_disks_full(folder, mode, cause="data", mib="150"):
             count = 0
             # Large batches make a restatement larger than the reserve.
             again = [["SET", 0, VALUE]] * (7 if cause == "batches" else 0)
-            while (reply := link.pipeline([*again, ["SET", count, VALUE]])[-1]) == "OK":
+
+            def lasting_reply():
+                """Until two members spend their reserves, a compaction may still make room."""
+                spent = sum("spends its reserve" in c.log(member) for member in c.members)
+                reply = link.pipeline([*again, ["SET", count, VALUE]])[-1]
+                return (spent >= 2 or not reply.startswith("OOM")) and reply
+
+            while (reply := c.until("a write, or spent reserves", lasting_reply)) == "OK":
                 count += 1
                 for disk in disks if cause == "files" and count == 100 else []:
                     until("the reserve", lambda: (disk / "reserve").stat().st_size > 0)

@@ -6,7 +6,8 @@
  * The signers may have undone that state by the time the proof turns up. So a replica keeps its old
  * log, and speaks for it in view changes, until it has built or fetched the state, or f + 1 others
  * have adopted the beginning. Hence some correct replica can always serve the state of the highest
- * rank that a correct replica has. See replica.h. One core.
+ * rank that a correct replica has. With a journal that state must be on disk first, or follow from
+ * what is. See replica.h. One core.
  */
 #include "protocols/neobft/replica.h"
 
@@ -132,11 +133,20 @@ neobft_begin_advance(struct neobft *r, struct outbox *out)
 	const struct start *next = &r->next.head.start;
 	struct vote state = {.rank = next->rank, .seq = next->seq};
 	memcpy(state.state32, next->state32, 32);
+	bool lasts = neobft_remember_is_saved(r, out) || is_held(r, state.rank);
+	/* Its snapshot replaces the old log's, so this beginning can no longer be bypassed here. */
+	if (r->arrived) {
+		if (lasts) {
+			neobft_begin_adopt(r, out);
+			neobft_execute_install(r, &state, out);
+		}
+		return;
+	}
 	bool undone = !r->me.config.durable && r->executed != state.seq;
 	if (can_build(r, state.seq) && (RULE(NEOBFT_ADOPTS_UNHELD) || !undone)) {
 		const uint8_t *built32 =
 		    RULE(NEOBFT_STATE_KEPT) ? build(r, state.seq, out) : state.state32;
-		if (built32 == NULL)
+		if (built32 == NULL || !lasts)
 			return;
 		if (digest_equal(built32, state.state32)) {
 			neobft_begin_adopt(r, out);
@@ -149,6 +159,8 @@ neobft_begin_advance(struct neobft *r, struct outbox *out)
 		neobft_sync_catch_up(r, out);
 		return;
 	}
+	if (neobft_sync_retrace(r))
+		return;
 	/* Those who hold it may have dropped the state for a later checkpoint: see sync.c. */
 	if (is_held(r, state.rank) || !RULE(NEOBFT_ADOPTS_UNHELD))
 		neobft_begin_adopt(r, out);
@@ -160,7 +172,8 @@ static void
 proof_take(struct neobft *r, const struct begun *begun, struct outbox *out)
 {
 	uint64_t rank = begun->head.start.rank;
-	if (rank <= r->start.rank || rank <= r->next.head.start.rank || is_bypassed(r, rank))
+	if (rank <= r->start.rank || rank <= r->next.head.start.rank || r->arrived ||
+	    is_bypassed(r, rank))
 		return;
 	r->next = *begun;
 	r->starting = false;

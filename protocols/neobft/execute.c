@@ -24,7 +24,8 @@ end_of(const struct neobft *r)
 		return r->ending;
 	/* PROBEs and beginnings add checkpoints, so the log's length does not bound their number.
 	 */
-	return r->active && r->recent[0] <= r->stable ? r->top : 0;
+	static_assert(2 * (NEOBFT_UNSTABLE_MAX - 1) + 1 <= NEOBFT_VOTES_KEPT, "a common vote");
+	return r->active && r->recent[1] <= r->stable ? r->top : 0;
 }
 
 static void
@@ -267,42 +268,54 @@ neobft_execute_fetch(struct neobft *r, const struct vote *target, struct outbox 
 	r->figures.transfers++;
 }
 
+/* The state has moved to this slot. */
+static void
+move_end(struct neobft *r, uint64_t seq)
+{
+	r->retrace = 0;
+	r->moving = false;
+	r->arrived = false;
+	r->tail = false;
+	r->fetching.seq = 0;
+	r->bundles_done = r->bundles_given;
+	r->executed = seq;
+	r->delivered = seq;
+	recent_cut(r, seq);
+	/* The slots of these retries may hold other requests from now on. */
+	memset(r->retries, 0, r->me.config.slots_count * sizeof(*r->retries));
+}
+
+void
+neobft_execute_install(struct neobft *r, const struct vote *fetched, struct outbox *out)
+{
+	bool ahead = fetched->seq > r->delivered;
+	move_end(r, fetched->seq);
+	r->stranded = false;
+	r->anchor = fetched->seq;
+	r->buried = 0;
+	/* A snapshot counts as stable, but may be of a beginning that is now bypassed. */
+	r->stable = min_u64(r->stable, fetched->seq);
+	r->top = max_u64(r->top, fetched->seq);
+	neobft_remember_installed(r, fetched, ahead);
+	neobft_log_restart(r);
+	neobft_sync_taken(r, fetched->seq, fetched->state32, out);
+}
+
 void
 neobft_execute_on_state(struct neobft *r, const struct moved *moved, struct outbox *out)
 {
 	struct vote fetched = r->fetching;
-	bool ahead = fetched.seq > r->delivered;
-	r->retrace = 0;
-	r->moving = false;
-	r->tail = false;
-	r->fetching.seq = 0;
-	r->bundles_done = r->bundles_given;
-	r->executed = moved->seq;
-	r->delivered = moved->seq;
-	recent_cut(r, moved->seq);
-	/* The slots of these retries may hold other requests from now on. */
-	memset(r->retries, 0, r->me.config.slots_count * sizeof(*r->retries));
-	if (neobft_awaits_state(r) && fetched.rank == r->next.head.start.rank && fetched.seq != 0 &&
-	    moved->done && moved->seq == fetched.seq)
-		neobft_begin_adopt(r, out);
-	if (fetched.seq == 0) {
-		r->stranded = !moved->done || moved->seq != r->anchor;
+	bool here = fetched.seq != 0 && moved->done && moved->seq == fetched.seq;
+	if (here && neobft_awaits_state(r) && fetched.rank == r->next.head.start.rank) {
+		r->arrived = true;
+		r->news |= NEOBFT_NEWS_NEXT;
+	} else if (here && fetched.rank == r->start.rank) {
+		neobft_execute_install(r, &fetched, out);
 	} else {
-		r->stranded =
-		    !moved->done || moved->seq != fetched.seq || fetched.rank != r->start.rank;
+		move_end(r, moved->seq);
+		r->stranded = fetched.seq != 0 || !moved->done || moved->seq != r->anchor;
+		r->behind |= r->stranded;
 	}
-	if (!r->stranded && fetched.seq != 0) {
-		r->anchor = fetched.seq;
-		r->buried = 0;
-		/* A snapshot counts as stable, but may be of a beginning that is now bypassed. */
-		r->stable = min_u64(r->stable, fetched.seq);
-		r->top = r->top > fetched.seq ? r->top : fetched.seq;
-		neobft_remember_installed(r, &fetched, ahead);
-		neobft_log_restart(r);
-		neobft_sync_taken(r, fetched.seq, fetched.state32, out);
-	}
-	if (r->stranded)
-		r->behind = true;
 	if (!r->active)
 		neobft_view_advance(r, out);
 }

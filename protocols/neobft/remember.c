@@ -3,9 +3,10 @@
  * What a replica with a journal (engine/disk/durable.h) writes there before others hear of it, and
  * how it goes on from that after a crash. Each record is a message:
  *
- *     ORDERED     what the log of `view` has at seq, as the sequencer sent it
- *     VIEW-BEGUN  the log is that of this view from here on: struct begun
- *     STATUS      struct memory: what the replica has said beside that, and which states are right
+ *     ORDERED       what the log of `view` has at seq, as the sequencer sent it
+ *     VIEW-BEGUN    the log is that of this view from here on: struct begun
+ *     STATUS        struct memory: what else the replica has said, and which states are right
+ *     VIEW-CONFIRM  struct begun, not adopted yet: a restart adopts it if the snapshot is its state
  *
  * A request is on disk before its REPLY leaves, and all replicas write it at the same time: so an
  * operation waits for one write.
@@ -37,12 +38,11 @@ neobft_remember_entry(const struct neobft *r, uint64_t seq, struct outbox *out)
 }
 
 static void
-begun_keep(const struct neobft *r, struct outbox *out)
+begun_keep(const struct neobft *r, uint8_t type, const struct begun *begun, struct outbox *out)
 {
-	const struct begun_head *head = &r->begun.head;
+	const struct begun_head *head = &begun->head;
 	uint32_t size = (uint32_t)sizeof(*head) + signers_size(head->signers, SIGNATURE_SIZE);
-	struct word word = {
-	    .type = NEOBFT_VIEW_BEGUN, .view = head->start.rank - 1, .seq = head->start.seq};
+	struct word word = {.type = type, .view = head->start.rank - 1, .seq = head->start.seq};
 	member_keep(&r->me, &word, &(struct kept){(const uint8_t *)head, size, false}, out);
 }
 
@@ -78,9 +78,11 @@ neobft_remember_news(struct neobft *r, struct outbox *out)
 	if (!r->me.config.durable)
 		return;
 	if ((news & NEOBFT_NEWS_BEGUN) != 0)
-		begun_keep(r, out);
+		begun_keep(r, NEOBFT_VIEW_BEGUN, &r->begun, out);
 	if ((news & (NEOBFT_NEWS_SAID | NEOBFT_NEWS_STATE)) != 0)
 		stand_keep(r, (news & NEOBFT_NEWS_SAID) == 0, out);
+	if ((news & NEOBFT_NEWS_NEXT) != 0 && neobft_awaits_state(r))
+		begun_keep(r, NEOBFT_VIEW_CONFIRM, &r->next, out);
 }
 
 /* Is this slot's place taken by what the log has there, or has from the views before? */
@@ -98,8 +100,10 @@ neobft_remember_restate(const void *self, uint64_t part, struct outbox *out)
 	uint64_t seq = r->floor + part;
 	if (part == 0) {
 		if (r->start.rank != 0)
-			begun_keep(r, out);
+			begun_keep(r, NEOBFT_VIEW_BEGUN, &r->begun, out);
 		stand_keep(r, true, out);
+		if (neobft_awaits_state(r))
+			begun_keep(r, NEOBFT_VIEW_CONFIRM, &r->next, out);
 	} else if (is_kept(r, seq) && RULE(NEOBFT_RESTATED_LESS)) {
 		neobft_remember_entry(r, seq, out);
 	}
@@ -111,6 +115,11 @@ neobft_remember_start(struct neobft *r)
 {
 	const struct start *start = &r->start;
 	const struct message_header nothing = {.size = sizeof(nothing), .proof = PROOF_NONE};
+	/* What this view revokes must not pass for the way to a later beginning. */
+	for (uint64_t i = 0; i < r->slots_count; i++) {
+		if (r->entries[i].seq > start->seq)
+			r->entries[i] = (struct entry){0};
+	}
 	if (start->seq <= r->floor) {
 		r->floor = start->seq;
 		return;
@@ -153,6 +162,14 @@ neobft_remember_installed(struct neobft *r, const struct vote *state, bool ahead
 	bool full = r->top + 1 >= r->floor + r->slots_count;
 	if (ahead || full || !is_whole(r, r->floor, state->seq))
 		r->floor = state->seq;
+}
+
+/* The engine reports no record as durable while a fetched state lacks its snapshot. */
+bool
+neobft_remember_is_saved(const struct neobft *r, const struct outbox *out)
+{
+	bool fetched = r->arrived || r->installed.seq != 0;
+	return !fetched || out->progress == NULL || out->progress(out->keeper).durable != 0;
 }
 
 /* What has been delivered goes on being executed, also where the beginning itself is on its way. */
@@ -254,6 +271,20 @@ on_begun(struct neobft *r, const struct message *m, struct outbox *out)
 	top_advance(r);
 }
 
+/* It takes effect after replay, for the records that follow may still be of the old log. */
+static void
+on_next(struct neobft *r, const struct message *m)
+{
+	struct begun next = {0};
+	const struct start *start = &next.head.start;
+	if (m->body_size < sizeof(next.head) || m->body_size > sizeof(next))
+		return;
+	memcpy(&next, m->body, m->body_size);
+	if (start->rank > r->next.head.start.rank && start->seq == r->executed &&
+	    digest_equal(start->state32, r->settled.state32))
+		r->next = next;
+}
+
 /* What is known to be stable is executed, and nothing else: that cannot be undone. */
 static void
 stable_execute(struct neobft *r, const struct vote *vote, struct outbox *out)
@@ -308,6 +339,8 @@ neobft_remember_step(struct neobft *r, const struct event *event, struct outbox 
 		on_entry(r, event->message);
 	else if (event->message->header->type == NEOBFT_VIEW_BEGUN)
 		on_begun(r, event->message, out);
+	else if (event->message->header->type == NEOBFT_VIEW_CONFIRM)
+		on_next(r, event->message);
 	else if (event->message->header->type == NEOBFT_STATUS)
 		on_stand(r, event->message, out);
 	r->news = 0;
@@ -333,6 +366,12 @@ voted_last(const struct neobft *r)
 }
 
 /* The snapshot is of a log that has come to nothing, or its record was lost with the journal. */
+static bool
+snapshot_is_foreign(const struct neobft *r)
+{
+	return r->executed >= r->start.seq && r->settled.rank != r->start.rank;
+}
+
 static void
 strand(struct neobft *r)
 {
@@ -370,7 +409,12 @@ neobft_remember_resume(struct neobft *r, struct outbox *out)
 	self->wish = self->wish > r->me.view ? self->wish : r->me.view;
 	/* The journal does not tell whether it began with a loss of memory. */
 	r->former_wish = r->me.view + NEOBFT_WISHES_AHEAD;
-	if (r->executed >= start->seq && r->settled.rank != start->rank)
+	if (neobft_awaits_state(r)) {
+		neobft_begin_adopt(r, out);
+		state_know(r, start->rank, start->seq, start->state32);
+		neobft_remember_news(r, out); /* before any entry of the new log */
+	}
+	if (snapshot_is_foreign(r))
 		strand(r);
 	else if (r->executed < start->seq && !neobft_remember_leads(r, start->seq))
 		r->stranded = true;
@@ -396,8 +440,12 @@ neobft_remember_accepted(const void *self, struct delivery *d)
 {
 	const struct neobft *r = self;
 	/* Until a view has a stable checkpoint, replay ends among the entries of earlier ones. */
-	if (d->seq > r->top || r->stranded || !is_kept(r, d->seq))
+	d->diverged = r->stranded || (d->seq <= r->start.seq && !is_kept(r, d->seq)) ||
+		      (r->nonce == 0 && (neobft_awaits_state(r) || snapshot_is_foreign(r)));
+	if (d->diverged || d->seq > r->top || !is_kept(r, d->seq))
 		return false;
+	d->checkpoint = d->seq == r->start.seq;
+	memcpy(d->digest, r->start.state32, 32);
 	const struct message_header *h = (const void *)neobft_log_bytes(r, d->seq);
 	d->batch = (const uint8_t *)(h + 1);
 	d->batch_size =

@@ -302,6 +302,8 @@ audit(const void *self)
 	const struct peer *me = &r->peers[r->me.config.self];
 	check(r->executed <= r->delivered || r->moving);
 	check(r->anchor <= r->top);
+	if (neobft_log_place(r, r->top + 1)->seq == r->top + 1)
+		check(neobft_log_place(r, r->top + 1)->rank == r->start.rank);
 	check(r->top - r->anchor < r->slots_count);
 	if (!r->moving && !r->stranded)
 		check(r->delivered <= r->top + (r->tail ? 1 : 0));

@@ -9,6 +9,16 @@
  * client of, or voted for. It binds itself in its view alone, and never again once it has sent a
  * VIEW-CHANGE. So what q replicas have answered alike is in each later view's log: where that
  * begins, q replicas are bound no further.
+ *
+ * Liveness. In the highest rank of a correct replica, take the correct voters of the last proven
+ * checkpoint. Let m be the last checkpoint that all of them know to be stable, or the beginning.
+ *
+ *     Span      No correct replica is bound beyond m + 4K.
+ *     Room      Between views, a replica that knows m gets room in its log up to m + 4K.
+ *     Evidence  The correct replicas alone can prove m to any replica.
+ *     Holder    A correct replica has the beginning, a later stable state, or a log that leads
+ *               there, even after a power cut.
+ *     Debt      A replica restores its beginning and its votes from its own log before it fetches.
  */
 #ifndef OSKR_PROTOCOLS_NEOBFT_REPLICA_H
 #define OSKR_PROTOCOLS_NEOBFT_REPLICA_H
@@ -31,9 +41,8 @@ enum {
 	NEOBFT_WISHES_AHEAD = 2, /* views: a replica leaves for the next, and gives that up alone */
 	NEOBFT_EASE_AFTER = 4,	 /* timeouts, until it is halved again */
 	/* Checkpoints remembered of each replica. Who has voted for a stable one knows at least
-	   that of two intervals before, and votes no further than two behind it: that is five, and
-	   the view's beginning. So f + 1 who remember have one in common that they know to be
-	   stable. */
+	   the third before it, and nobody votes beyond the third after it: that is seven. So f + 1
+	   who remember have one in common that they know to be stable. */
 	NEOBFT_VOTES_KEPT = 8,
 	NEOBFT_UNSTABLE_MAX = 4, /* checkpoints above the stable one: see execute.c */
 	NEOBFT_BUNDLE_SIZE = 16384,
@@ -47,6 +56,7 @@ enum neobft_news {
 	NEOBFT_NEWS_BEGUN = 1 << 0, /* a view has begun */
 	NEOBFT_NEWS_SAID = 1 << 1,  /* it binds itself, or no more */
 	NEOBFT_NEWS_STATE = 1 << 2, /* a state is known to be right: nobody waits for that */
+	NEOBFT_NEWS_NEXT = 1 << 3, /* the next snapshot is of a beginning that is not adopted yet */
 };
 
 struct vote {
@@ -190,6 +200,7 @@ struct neobft {
 	uint32_t buried; /* unstable ones kept up to the anchor; exact below NEOBFT_UNSTABLE_MAX */
 	struct vote proven;   /* the last that q have */
 	struct vote fetching; /* seq 0: no state is fetched */
+	bool arrived; /* `fetching` is the state of `next`, and only its snapshot is awaited */
 
 	/* Recovery. */
 	uint64_t nonce;	     /* of this life */
@@ -350,6 +361,8 @@ bool neobft_execute_ready(const struct neobft *r);
 void neobft_execute_deliver(struct neobft *r, struct outbox *out);
 void neobft_execute_on_executed(struct neobft *r, const struct executed *e, struct outbox *out);
 void neobft_execute_on_state(struct neobft *r, const struct moved *moved, struct outbox *out);
+/* Goes on from a state that was fetched, and is of this log. */
+void neobft_execute_install(struct neobft *r, const struct vote *fetched, struct outbox *out);
 /* Must neobft_execute_undo() release old checkpoints before another beginning is built? */
 bool neobft_execute_is_crowded(const struct neobft *r);
 /* Back to the anchor. */
@@ -365,6 +378,8 @@ void neobft_sync_on_stable(struct neobft *r, const struct message_header *h, str
 void neobft_sync_settle(struct neobft *r, struct outbox *out);
 /* The own votes above `seq` in this log, and what is known to be stable there. */
 void neobft_sync_say(const struct neobft *r, replica_set to, uint64_t seq, struct outbox *out);
+/* Call before a fetch. True: the own log goes first. */
+bool neobft_sync_retrace(struct neobft *r);
 /* Fetches a state where the log does not lead on. */
 void neobft_sync_catch_up(struct neobft *r, struct outbox *out);
 
@@ -389,7 +404,7 @@ void neobft_view_tick(struct neobft *r, struct outbox *out);
 void neobft_begin_make(struct neobft *r, struct outbox *out);
 /* Builds or fetches the state of r->next, and adopts that beginning. Call until done. */
 void neobft_begin_advance(struct neobft *r, struct outbox *out);
-/* That state has been fetched. */
+/* Replaces the log by that of r->next. */
 void neobft_begin_adopt(struct neobft *r, struct outbox *out);
 /* Says to all, itself included, what it has confirmed. */
 void neobft_begin_confirm(const struct neobft *r, struct outbox *out);
@@ -408,12 +423,15 @@ void neobft_begin_take(struct neobft *r, struct outbox *out);
 void neobft_remember_entry(const struct neobft *r, uint64_t seq, struct outbox *out);
 void neobft_remember_news(struct neobft *r, struct outbox *out);
 bool neobft_remember_restate(const void *self, uint64_t part, struct outbox *out);
+/* Also sets d->checkpoint, d->digest and d->diverged: see replay_tail(). */
 bool neobft_remember_accepted(const void *self, struct delivery *d);
-/* The log has a slot without a request where its view begins. */
+/* The log has a slot without a request where its view begins, and nothing above. */
 void neobft_remember_start(struct neobft *r);
 /* This state is stable; or it was fetched: `ahead` of all that had been executed here. */
 void neobft_remember_settled(struct neobft *r, const struct vote *state);
 void neobft_remember_installed(struct neobft *r, const struct vote *state, bool ahead);
+/* Would a restart find the last state that was fetched? True without a journal. */
+bool neobft_remember_is_saved(const struct neobft *r, const struct outbox *out);
 /* An event before the first burst; and what follows from all of them, in the first step. */
 void neobft_remember_step(struct neobft *r, const struct event *event, struct outbox *out);
 void neobft_remember_resume(struct neobft *r, struct outbox *out);

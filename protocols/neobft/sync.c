@@ -268,11 +268,18 @@ neobft_sync_settle(struct neobft *r, struct outbox *out)
  * Between views, a replica executes again what it has voted for and undone: it may become stable,
  * and only voters need have it. True: execution is under way, and a transfer would abandon it.
  */
-static bool
-votes_retrace(struct neobft *r)
+bool
+neobft_sync_retrace(struct neobft *r)
 {
-	if (r->active || r->stranded || r->fetching.seq != 0)
+	if (r->stranded || r->fetching.seq != 0)
 		return false;
+	/* After a restart, an active replica may be below its votes, too. */
+	if (r->active) {
+		bool owed = r->executed < r->proven.seq && r->proven.seq <= r->voted;
+		if (owed && r->retrace == 0 && r->delivered < r->proven.seq)
+			r->retrace = r->proven.seq;
+		return owed || r->retrace != 0;
+	}
 	if (r->moving || r->starting || r->retrace != 0 || r->executed < r->delivered)
 		return true;
 	if (!r->tail && r->delivered < r->voted && r->voted <= r->top)
@@ -294,7 +301,7 @@ neobft_sync_catch_up(struct neobft *r, struct outbox *out)
 	bool needed = r->stranded || r->fetching.seq != 0 || best->seq > reached;
 	/* With a journal, a snapshot of the beginning frees the entries that lead there. */
 	needed |= r->me.config.durable && !r->active && full && r->floor < r->start.seq;
-	if (r->nonce == 0 || neobft_awaits_state(r) || votes_retrace(r) || !needed)
+	if (r->nonce == 0 || neobft_awaits_state(r) || neobft_sync_retrace(r) || !needed)
 		return;
 	/* Before the first view the target is the empty state, which only cancels a transfer. */
 	if (r->start.rank == 0 && r->fetching.seq == 0)

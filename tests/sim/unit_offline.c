@@ -11,6 +11,7 @@
 
 #include "crypto/usig.h"
 #include "lcore/store/dump/replay.h"
+#include "protocols/neobft/replica.h"
 #include "protocols/registry.h"
 #include "tests/sim/sim_modes.h"
 #include "tests/sim/swarm.h"
@@ -72,6 +73,7 @@ static struct {
 } tally[2];
 
 static struct replica reader;
+static __typeof__(replay_tail) *tail_read = replay_tail;
 
 /* ---- The application --------------------------------------------------------------- */
 
@@ -224,7 +226,7 @@ replica_read(struct sim_node node, struct reading *r)
 	r->log.replayed = executor_position(&reader.executor);
 	if (damage[0] == '\0') {
 		r->log.view = replay_view(&reader);
-		(void)replay_tail(&reader, p, r->log.gaps);
+		(void)tail_read(&reader, p, r->log.gaps, damage);
 	}
 	r->log.accepted = executor_position(&reader.executor);
 	r->log.view_unknown = damage[0] != '\0' || !replay_views_rank(p);
@@ -483,9 +485,38 @@ under_faults(void)
 	modes_run(PRESET_SWARM, setting("OSKR_SEEDS", SEEDS));
 }
 
+static uint32_t splices[2]; /* old entries that end before the beginning, and that reach it */
+
+/* As if NeoBFT's view had begun from a view that this replica has missed. */
+static uint64_t
+spliced_tail_read(struct replica *r, const struct protocol *p, uint64_t *gaps, char *damage)
+{
+	struct start *start = &((struct neobft *)r->shard->machines[0])->start;
+	bool crosses = executor_position(&r->executor) < start->seq;
+	start->state32[0] ^= 1;
+	uint64_t operations = replay_tail(r, p, gaps, damage);
+	uint64_t end = executor_position(&r->executor);
+	CU_ASSERT(!crosses || (damage[0] != '\0' && end <= start->seq));
+	splices[end >= start->seq] += crosses;
+	return operations;
+}
+
+static void
+histories_are_not_spliced(void)
+{
+	struct sim_config config;
+	CU_ASSERT_FATAL(sim_config_make(&config, "neobft", 1));
+	tail_read = spliced_tail_read;
+	for (uint64_t seed = 29; seed < 200 && (splices[0] == 0 || splices[1] == 0); seed++)
+		seed_run(config.protocol.protocol, PRESET_SWARM, seed);
+	tail_read = replay_tail;
+	CU_ASSERT(splices[0] > 0 && splices[1] > 0);
+}
+
 static const struct unit_story stories[] = {
     {"without faults, all n logs suffice", without_faults},
     {"under faults, nothing acknowledged is lost silently", under_faults},
+    {"a log that does not lead to its view's state is damaged", histories_are_not_spliced},
 };
 
 UNIT_MAIN("offline", stories)

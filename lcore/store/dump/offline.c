@@ -341,7 +341,8 @@ state_rebuild(struct finding *f)
 	f->replayed = executor_position(e);
 	if (replayed && f->damage[0] == '\0') {
 		f->view = replay_view(&o.replica);
-		f->operations = replay_tail(&o.replica, o.plan.program.protocol, f->gaps);
+		f->operations =
+		    replay_tail(&o.replica, o.plan.program.protocol, f->gaps, f->damage);
 	}
 	f->accepted = executor_position(e);
 	return f->accepted > 0 || e->epoch->number > 0 || f->damage[0] == '\0' ||

@@ -39,20 +39,29 @@ next_accepted(const struct shard *s, uint64_t position, struct delivery *d)
 }
 
 uint64_t
-replay_tail(struct replica *r, const struct protocol *protocol, uint64_t *gaps)
+replay_tail(struct replica *r, const struct protocol *protocol, uint64_t *gaps, char *damage)
 {
 	struct executor *e = &r->executor;
-	struct delivery d;
+	struct delivery d = {0};
 	uint64_t executed = e->statistics.executed;
 	if (r->shard->config.machine->accepted == NULL)
 		return 0;
-	while (next_accepted(r->shard, executor_position(e), &d)) {
+	while (!d.diverged && next_accepted(r->shard, executor_position(e), &d)) {
 		const struct executor_batch batch = {
 		    .position = executor_position(e) + 1, .data = d.batch, .size = d.batch_size};
 		executor_begin(e, &batch);
 		while (executor_next(e, r->results, SLICE_RESULTS_MAX) > 0)
 			continue;
+		if (d.checkpoint) {
+			uint8_t digest32[DIGEST_SIZE];
+			executor_checkpoint(e, batch.position, digest32);
+			state_history_clear(&e->state);
+			d.diverged = memcmp(digest32, d.digest, DIGEST_SIZE) != 0;
+		}
 	}
+	if (d.diverged)
+		(void)snprintf(damage, ARCHIVE_ERROR_SIZE,
+		    "it was catching up with the others, who may have undone its last writes");
 	/* In Byzantine modes, correct replicas have executed whatever was acknowledged. */
 	uint32_t count = r->shard->config.machines_count;
 	for (uint32_t i = 0; protocol->fault_model != TOLERATES_BYZANTINE && i < count; i++) {

@@ -19,8 +19,11 @@ bool replay_journal(
 /*
  * After a replay without damage: executes what the replica had accepted but not seen committed, and
  * returns the number of those operations. Sets `gaps` as in struct rank_log, where they count.
+ * Stops and sets `damage` where the state is not of the log's history: machine.accepted() either
+ * refuses with `diverged`, or sets `checkpoint` and the `digest` that the batch must lead to.
  */
-uint64_t replay_tail(struct replica *r, const struct protocol *protocol, uint64_t *gaps);
+uint64_t replay_tail(
+    struct replica *r, const struct protocol *protocol, uint64_t *gaps, char *damage);
 
 /* The view by which the replica's log ranks. */
 uint64_t replay_view(const struct replica *r);

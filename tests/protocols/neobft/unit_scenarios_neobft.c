@@ -441,7 +441,222 @@ beginning_at_the_logs_end(void)
 	scenario_tell(&s);
 }
 
+/* Every slot is a PROBE. Replica 1 settles up to 40, and replica 2 nothing. */
+static bool
+is_lost_while_spreading(struct sim *sim, const struct message_header *h, uint16_t to)
+{
+	(void)sim;
+	if (h->type == NEOBFT_SYNC || h->type == NEOBFT_STABLE)
+		return to == 2 || (to == 1 && h->sender == 3 && h->seq > 40);
+	return h->type == MESSAGE_REQUEST || h->type == NEOBFT_WISH;
+}
+
+static bool
+first_has_52(struct sim *sim)
+{
+	const struct neobft *r = node_machine(&sim->nodes[0], 0);
+	return r->top >= 52;
+}
+
+static void
+common_vote_is_kept(void)
+{
+	const struct scenario s = {
+	    .id = "ninth vote",
+	    .story = "a laggard needs the one checkpoint that both other replicas know as stable",
+	    .mode = "neobft",
+	    .faulty = R(3),
+	    .answered_ns = 5000 * MS,
+	    .rules =
+		{
+		    {.when = first_has_52},
+		    {.every_ns = 5 * MS,
+			.times = UINT32_MAX,
+			.until = 1,
+			.act = SCENARIO_FORGE,
+			.mutate = probe_write,
+			.fault = {.from = R(3), .to = S(0)}},
+		    {.like = is_lost_while_spreading, .until = 1, .act = SCENARIO_DROP},
+		    {.from = R(3), .after = 1, .lasting = true, .act = SCENARIO_DROP},
+		},
+	};
+	scenario_tell(&s);
+}
+
+static bool
+three_have_reached(struct sim *sim, uint64_t view, uint64_t rank)
+{
+	for (uint16_t i = 0; i < 3; i++) {
+		const struct neobft *r = sim->nodes[i].up ? node_machine(&sim->nodes[i], 0) : NULL;
+		if (r == NULL || r->me.view < view || r->start.rank < rank)
+			return false;
+	}
+	return true;
+}
+
+static bool
+view_2_is_left(struct sim *sim)
+{
+	return three_have_reached(sim, 3, 1);
+}
+
+static bool
+beginning_is_being_saved(struct sim *sim)
+{
+	const struct neobft *r = node_machine(&sim->nodes[0], 0);
+	return r->next.head.start.rank == 3 &&
+	       snapshots_writing(sim->nodes[0].replica->archive.snapshots) ==
+		   r->next.head.start.seq;
+}
+
+static bool
+beginning_is_saved(struct sim *sim)
+{
+	const struct neobft *r = node_machine(&sim->nodes[0], 0);
+	return r->next.head.start.rank == 3 &&
+	       snapshots_whole(sim->nodes[0].replica->archive.snapshots) == r->next.head.start.seq;
+}
+
+static bool
+is_lost_while_crossing(struct sim *sim, const struct message_header *h, uint16_t to)
+{
+	if (h->type == NEOBFT_VIEW_BEGUN && h->view == 2)
+		return to != 0 || !three_have_reached(sim, 3, 2);
+	return (h->type == NEOBFT_SYNC && h->seq > 1) ||
+	       (h->type == NEOBFT_VIEW_CONFIRM && h->view == 2 && to != 3);
+}
+
+static void
+bound_is_20(struct scenario_letter *l)
+{
+	const struct leaving leaving = {.rank = 1, .seen = 20};
+	l->letter->header->seq = 20;
+	memcpy(l->letter->header->digest, &leaving, sizeof(leaving));
+}
+
+/* Replica 3 alone adopts view 2, and the others view 1. Its proof turns up late. */
+static struct scenario
+crossing(bool (*power_fails)(struct sim *sim))
+{
+	return (struct scenario){
+	    .id = "crossing",
+	    .story = "the power fails, and the only holder of the last beginning falls silent",
+	    .mode = "neobft",
+	    .clients = 24,
+	    .operations = 4000,
+	    .disk = true,
+	    .faulty = R(3),
+	    .answered_ns = 5000 * MS,
+	    .rules =
+		{
+		    {.when = power_fails,
+			.act = SCENARIO_FAULT,
+			.fault = {.kind = FAULT_POWER, .from = R(0), .end_ns = MS}},
+		    {.when = view_2_is_left},
+		    {.from = R(3), .after = 1, .lasting = true, .act = SCENARIO_DROP},
+		    {.like = is_lost_while_crossing, .until = 1, .act = SCENARIO_DROP},
+		    {.type = NEOBFT_VIEW_CONFIRM,
+			VIEW(1),
+			.until = 2,
+			.act = SCENARIO_HOLD,
+			.amount = 2},
+		    {.type = NEOBFT_VIEW_CHANGE,
+			.from = R(3),
+			VIEW(2),
+			.act = SCENARIO_MUTATE,
+			.mutate = bound_is_20},
+		},
+	};
+}
+
+static void
+fetched_beginning_misses_the_disk(void)
+{
+	const struct scenario s = crossing(beginning_is_being_saved);
+	scenario_tell(&s);
+}
+
+static bool
+first_is_stranded(struct sim *sim)
+{
+	const struct neobft *r = sim->nodes[0].up ? node_machine(&sim->nodes[0], 0) : NULL;
+	if (r != NULL && r->stranded)
+		sim_fail(sim, "replica 0 does not recognise its snapshot");
+	return false;
+}
+
+static void
+adoption_misses_the_disk(void)
+{
+	struct scenario s = crossing(beginning_is_saved);
+	s.rules[6] =
+	    (struct scenario_rule){.after = 1, .when = first_is_stranded, .optional = true};
+	scenario_tell(&s);
+}
+
+/* Stands in for slow operations: for half a timeout after a restart, nothing is executed. */
+static bool
+slow_start_is_over(struct sim *sim)
+{
+	uint32_t over = 0;
+	for (uint16_t i = 0; i < sim->replicas_count; i++) {
+		struct neobft *r = sim->nodes[i].up ? node_machine(&sim->nodes[i], 0) : NULL;
+		if (r == NULL || !r->remembered)
+			continue;
+		bool slow = r->tick < NEOBFT_TICKS_PER_TIMEOUT / 2;
+		r->me.config.window = slow ? 0 : sim->plan.protocol.window;
+		over += !slow;
+	}
+	return over == sim->replicas_count;
+}
+
+static void
+votes_outlast_a_slow_start(void)
+{
+	const struct scenario s = {
+	    .id = "slow start",
+	    .story = "after a power cut, a checkpoint is proven before anybody has it again",
+	    .mode = "neobft",
+	    .disk = true,
+	    .answered_ns = 5000 * MS,
+	    .rules =
+		{
+		    {.at_ns = 200 * MS,
+			.act = SCENARIO_FAULT,
+			.fault = {.kind = FAULT_POWER, .from = REPLICAS, .end_ns = MS}},
+		    {.after = 1, .when = slow_start_is_over},
+		    {.type = NEOBFT_SYNC, .seq_every = 8, .until = 1, .act = SCENARIO_DROP},
+		    {.type = NEOBFT_WISH, .until = 2, .act = SCENARIO_DROP},
+		},
+	};
+	scenario_tell(&s);
+}
+
+static bool
+view_1_is_on_disk(struct sim *sim)
+{
+	const struct neobft *r = node_machine(&sim->nodes[3], 0);
+	return r->peers[0].rank == 2 && r->peers[1].rank == 2 && r->peers[2].rank == 2;
+}
+
+static void
+retrace_outlasts_a_late_proof(void)
+{
+	struct scenario s = crossing(view_1_is_on_disk);
+	s.rules[0].fault.from = REPLICAS;
+	s.rules[2].after = 7;
+	s.rules[6] = (struct scenario_rule){.after = 1, .when = slow_start_is_over};
+	s.rules[7] = (struct scenario_rule){
+	    .type = NEOBFT_VIEW_BEGUN, VIEW(2), .until = 1, .act = SCENARIO_DROP, .optional = true};
+	scenario_tell(&s);
+}
+
 static const struct unit_story stories[] = {
+    STORY(common_vote_is_kept),
+    STORY(fetched_beginning_misses_the_disk),
+    STORY(adoption_misses_the_disk),
+    STORY(votes_outlast_a_slow_start),
+    STORY(retrace_outlasts_a_late_proof),
     STORY(votes_outlast_a_step_back),
     STORY(beginning_at_the_logs_end),
     STORY(anchor_outlasts_probes),

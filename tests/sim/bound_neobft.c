@@ -3,6 +3,7 @@
 #include <inttypes.h>
 
 #include "novelty.h"
+#include "obligation.h"
 #include "promise.h"
 #include "protocols/neobft/replica.h"
 
@@ -128,6 +129,77 @@ stands_judge(struct sim_node *node, const struct neobft *r)
 		    node->index, r->me.view);
 }
 
+/* Two replicas that are this far apart still have a vote in common. */
+static void
+spread_judge(struct sim_node *node, const struct neobft *r)
+{
+	uint64_t known = max_u64(r->anchor, r->proven.seq);
+	uint32_t open = 0;
+	for (uint32_t i = 0; i < NEOBFT_VOTES_KEPT; i++) {
+		const struct vote *v = &r->peers[r->me.config.self].votes[i];
+		open += v->rank == r->start.rank && v->seq > known && v->seq <= r->executed;
+	}
+	if (r->active && !r->moving && !r->stranded && 2 * open + 1 > NEOBFT_VOTES_KEPT)
+		sim_fail(node->sim, "room: replica %u has %u open votes", node->index, open);
+}
+
+/* Nobody else need have what a replica has voted for or adopted. */
+static void
+debt_judge(struct sim_node *node, const struct neobft *r)
+{
+	const struct vote *wanted = &r->fetching;
+	bool owed =
+	    wanted->rank == r->start.rank && r->executed < wanted->seq && wanted->seq <= r->voted;
+	novelty_gauge("votes undone", r->voted - min_u64(r->voted, r->executed), 0);
+	if (node->replica->transfer.active && wanted->seq != 0 && !r->stranded &&
+	    (owed || r->retrace != 0))
+		sim_fail(node->sim, "unheld: replica %u gives up its own log to fetch %" PRIu64,
+		    node->index, wanted->seq);
+}
+
+static bool
+lacks_beginning(const struct neobft *r)
+{
+	return r->stranded ||
+	       (r->fetching.seq == r->start.seq && r->fetching.rank == r->start.rank);
+}
+
+/* Some correct replica has this log's state, or may build it; and the log gets room for all. */
+static void
+supply_judge(struct sim_node *node, const struct neobft *r)
+{
+	struct sim *sim = node->sim;
+	bool held = r->start.rank == 0;
+	uint64_t end = 0;
+	for (uint16_t i = 0; i < sim->replicas_count; i++) {
+		const struct sim_node *peer = &sim->nodes[i];
+		if (!peer->correct)
+			continue;
+		const struct neobft *p = peer->up ? node_machine(peer, 0) : NULL;
+		if (p == NULL || p->silent || p->start.rank > r->start.rank) {
+			held = true; /* not judged here */
+		} else if (p->start.rank < r->start.rank) {
+			held |= p->anchor <= r->start.seq && r->start.seq <= p->top + 1;
+		} else {
+			held |= !lacks_beginning(p) ||
+				(!p->stranded && !peer->replica->transfer.active);
+			end = set_has(sim->core, i) ? max_u64(end, p->bound) : end;
+		}
+	}
+	if (!held)
+		sim_fail(sim, "unheld: nobody has the beginning of replica %u", node->index);
+	uint64_t last = max_u64(neobft_last(r), r->top);
+	uint64_t lacking = r->active ? 0 : end - min_u64(end, last);
+	novelty_gauge("slots without room", lacking, 0);
+	novelty_gauge(
+	    "confirmed ranks ahead", r->made.rank - min_u64(r->made.rank, r->start.rank), 0);
+	novelty_gauge("unsaved beginning", r->arrived, 0);
+	obligation_judge(node, &(struct obligation){.lapse = "has no room beyond slot",
+				   .open = lacking != 0 && !r->moving,
+				   .subject = last,
+				   .most_ns = 16 * sim->options.view_timeout_ns});
+}
+
 /* Adopting a beginning discards the log, so whoever does it first must have the state. */
 void
 state_neobft(struct sim_node *node, uint16_t instance, bool opened)
@@ -136,6 +208,11 @@ state_neobft(struct sim_node *node, uint16_t instance, bool opened)
 	if (node->sim->config->search && !opened && r->active &&
 	    node->sim->report->faults[FAULT_CORRUPT] == 0)
 		macs_judge(node, r);
+	if (node->sim->config->search && !opened && node->sim->report->faults[FAULT_CORRUPT] == 0) {
+		spread_judge(node, r);
+		debt_judge(node, r);
+		supply_judge(node, r);
+	}
 	uint32_t unstable = 0;
 	for (uint32_t i = 0; i < NEOBFT_UNSTABLE_MAX; i++)
 		unstable += r->recent[i] > r->stable;
@@ -150,7 +227,8 @@ state_neobft(struct sim_node *node, uint16_t instance, bool opened)
 	if (r->start.rank <= *highest)
 		return;
 	*highest = r->start.rank;
-	if (r->fetching.seq != 0 && r->fetching.rank == r->start.rank)
+	bool unsaved = node->replica->archive.durable.held && r->installed.seq != 0;
+	if (unsaved || (r->fetching.seq != 0 && r->fetching.rank == r->start.rank))
 		sim_fail(node->sim,
 		    "unheld: replica %u is the first to begin view %" PRIu64
 		    ", and lacks its state",

@@ -65,6 +65,19 @@ certificate(struct sim_node *node, struct lie_letter *letter, uint64_t word)
 	return true;
 }
 
+/* Each PROBE that a sequencer numbers adds a checkpoint. */
+static void
+probe_send(struct sim_node *node, struct lie_letter *letter, uint64_t word)
+{
+	const struct sim *sim = node->sim;
+	uint16_t to =
+	    (uint16_t)(sim->replicas_count + sim->clients_count + word % sim->sequencers_count);
+	letter->header->type = NEOBFT_PROBE;
+	letter->proof = PROOF_MAC;
+	letter->body_size = 0;
+	lie_send_whole(node, to, lie_seal(node, letter, to, 0));
+}
+
 /* A message that somebody has sent, of one of these types, with a number changed. */
 static bool
 invent(struct sim_node *node, struct lie_letter *letter, uint64_t word)
@@ -73,6 +86,10 @@ invent(struct sim_node *node, struct lie_letter *letter, uint64_t word)
 	    NEOBFT_VIEW_CONFIRM, NEOBFT_SYNC, NEOBFT_STABLE};
 	const struct packet *old = lie_old(node, types[word % sizeof(types)], word >> 8);
 	struct message_header *h = letter->header;
+	if (node->sim->config->search && word >> 62 == 0) {
+		probe_send(node, letter, word);
+		return false;
+	}
 	if (old == NULL)
 		return false;
 	const struct message_header *model = (const void *)old->data;

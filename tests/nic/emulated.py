@@ -69,8 +69,8 @@ def hosts(folder, nic):
         for node in 0, 1:
             lab.spawn(node, *lab.doctor(node, "--cluster", lab.file, "--index", node,
                                         "--peer", 1 - node, "--wait", lab.patience_s))
-        for node in 0, 1:
-            lab.processes[node].wait(lab.patience_s)
+        for node in 0, 1:  # If the test fails, its diagnosis comes only after --wait.
+            lab.processes[node].wait(2 * lab.patience_s)
         lab.have_left(0, 1)
         need("ok    path" in lab.log(0), "the path test")
         for mode in "pbft", "hotstuff", "raft":

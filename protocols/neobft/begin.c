@@ -70,11 +70,13 @@ neobft_begin_adopt(struct neobft *r, struct outbox *out)
 
 /* ---- the state at a beginning ---------------------------------------------------------------- */
 
-/* Does this log lead to a beginning at `seq`? */
+/* Does this log lead to that beginning? */
 static bool
-can_build(const struct neobft *r, uint64_t seq)
+can_build(const struct neobft *r, const struct start *next)
 {
-	bool shared = seq == r->start.seq && seq == r->anchor;
+	uint64_t seq = next->seq;
+	bool shared = seq == r->start.seq && seq == r->anchor &&
+		      digest_equal(next->state32, r->start.state32);
 	return !r->stranded && r->fetching.seq == 0 &&
 	       (shared || (seq > r->anchor && seq <= r->top + 1));
 }
@@ -143,7 +145,7 @@ neobft_begin_advance(struct neobft *r, struct outbox *out)
 		return;
 	}
 	bool undone = !r->me.config.durable && r->executed != state.seq;
-	if (can_build(r, state.seq) && (RULE(NEOBFT_ADOPTS_UNHELD) || !undone)) {
+	if (can_build(r, next) && (RULE(NEOBFT_ADOPTS_UNHELD) || !undone)) {
 		const uint8_t *built32 =
 		    RULE(NEOBFT_STATE_KEPT) ? build(r, state.seq, out) : state.state32;
 		if (built32 == NULL || !lasts)

@@ -25,6 +25,9 @@
  */
 #include "protocols/neobft/replica.h"
 
+/* In memory.silent. A release that ignores VIEW-CONFIRM records takes it for a loss of memory. */
+enum { SILENT_IF_OLDER = 2 };
+
 /* ---- writing ------------------------------------------------------------------------------ */
 
 void
@@ -63,6 +66,8 @@ stand_keep(const struct neobft *r, bool lazily, struct outbox *out)
 	    .installed = r->installed,
 	    .proven = r->proven,
 	};
+	if (r->arrived || (r->nonce == 0 && neobft_awaits_state(r)))
+		stand.silent |= SILENT_IF_OLDER;
 	memcpy(stand.votes, self->votes, sizeof(stand.votes));
 	memcpy(stand.others, self->votes + NEOBFT_VOTES_FIRST, sizeof(stand.others));
 	struct kept kept = {(const uint8_t *)&stand, sizeof(stand), lazily};
@@ -79,7 +84,7 @@ neobft_remember_news(struct neobft *r, struct outbox *out)
 		return;
 	if ((news & NEOBFT_NEWS_BEGUN) != 0)
 		begun_keep(r, NEOBFT_VIEW_BEGUN, &r->begun, out);
-	if ((news & (NEOBFT_NEWS_SAID | NEOBFT_NEWS_STATE)) != 0)
+	if ((news & (NEOBFT_NEWS_SAID | NEOBFT_NEWS_STATE | NEOBFT_NEWS_NEXT)) != 0)
 		stand_keep(r, (news & NEOBFT_NEWS_SAID) == 0, out);
 	if ((news & NEOBFT_NEWS_NEXT) != 0 && neobft_awaits_state(r))
 		begun_keep(r, NEOBFT_VIEW_CONFIRM, &r->next, out);
@@ -306,7 +311,7 @@ on_stand(struct neobft *r, const struct message *m, struct outbox *out)
 	memcpy(&stand, m->body, m->body_size);
 	r->me.view = m->header->view;
 	r->active = stand.active != 0;
-	r->lost = stand.silent != 0;
+	r->lost = (stand.silent & ~(uint64_t)SILENT_IF_OLDER) != 0;
 	r->bound = stand.bound;
 	r->voted = stand.voted;
 	neobft_self(r)->wish = stand.wish;
@@ -414,6 +419,7 @@ neobft_remember_resume(struct neobft *r, struct outbox *out)
 		state_know(r, start->rank, start->seq, start->state32);
 		neobft_remember_news(r, out); /* before any entry of the new log */
 	}
+	r->news |= NEOBFT_NEWS_STATE; /* clears SILENT_IF_OLDER */
 	if (snapshot_is_foreign(r))
 		strand(r);
 	else if (r->executed < start->seq && !neobft_remember_leads(r, start->seq))

@@ -271,7 +271,7 @@ neobft_sync_settle(struct neobft *r, struct outbox *out)
 bool
 neobft_sync_retrace(struct neobft *r)
 {
-	if (r->stranded || r->fetching.seq != 0)
+	if (r->start.rank == 0 || r->stranded || r->fetching.seq != 0)
 		return false;
 	/* After a restart, an active replica may be below its votes, too. */
 	if (r->active) {

@@ -651,7 +651,58 @@ retrace_outlasts_a_late_proof(void)
 	scenario_tell(&s);
 }
 
+/* Replica 0 alone begins view 1 at slot 12. The others begin view 2 at 6, and view 3 at 12. */
+static bool
+is_lost_while_forking(struct sim *sim, const struct message_header *h, uint16_t to)
+{
+	if (to >= sim->replicas_count)
+		return false;
+	const struct neobft *first = node_machine(&sim->nodes[0], 0);
+	const struct neobft *r = node_machine(&sim->nodes[to], 0);
+	if (h->type == MESSAGE_ORDERED) {
+		uint64_t last = to != 0 && r->me.view == 0 ? 5 : 11;
+		return r->start.rank != 2 &&
+		       max_u64(r->start.seq, 1) + h->seq > last + r->start.number;
+	}
+	if (h->type == NEOBFT_VIEW_CONFIRM && h->view == 1)
+		return to != 0;
+	return h->type != MESSAGE_TICK && first->start.rank == 2 && (to == 0 || h->sender == 0);
+}
+
+static bool
+beginnings_collide(struct sim *sim)
+{
+	const struct neobft *a = node_machine(&sim->nodes[0], 0);
+	const struct neobft *b = node_machine(&sim->nodes[1], 0);
+	return a->voted > a->start.seq && a->start.seq == b->start.seq &&
+	       b->stable == b->start.seq && !digest_equal(a->start.state32, b->start.state32);
+}
+
+static void
+other_state_at_the_same_slot(void)
+{
+	const struct scenario s = {
+	    .id = "same slot",
+	    .story = "a later view begins at the slot of a bypassed one, with another state",
+	    .mode = "neobft",
+	    .clients = 24,
+	    .operations = 4000,
+	    .lost = R(3),
+	    .answered_ns = 5000 * MS,
+	    .rules =
+		{
+		    {.when = beginnings_collide,
+			.lasting = true,
+			.act = SCENARIO_FAULT,
+			.fault = {.kind = FAULT_CRASH, .from = R(3), .end_ns = FAULT_NEVER / 2}},
+		    {.like = is_lost_while_forking, .until = 1, .act = SCENARIO_DROP},
+		},
+	};
+	scenario_tell(&s);
+}
+
 static const struct unit_story stories[] = {
+    STORY(other_state_at_the_same_slot),
     STORY(common_vote_is_kept),
     STORY(fetched_beginning_misses_the_disk),
     STORY(adoption_misses_the_disk),

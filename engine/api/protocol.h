@@ -273,7 +273,7 @@ struct machine {
 	/*
 	 * Optional, after replay, for a backup of one replica: sets `batch` and `batch_size` to
 	 * what it has accepted for slot d->seq, committed or not. False: nothing. NULL: replay
-	 * executes all.
+	 * executes all. It may also set `checkpoint` and the expected `digest`, or `diverged`.
 	 */
 	bool (*accepted)(const void *self, struct delivery *d);
 	/* Optional, likewise: the view by which an election would rank its log. NULL: view(). */

@@ -200,6 +200,18 @@ word_refutes(const struct roster *r, const struct roster_word *word)
 	       ((word->flags & ROSTER_VOTED) && roster_refutes(&r->record, &word->start));
 }
 
+/*
+ * Both branches of a history may have evidence against the other. So that a quorum does not stop
+ * for a single replica, it lets that replica judge first.
+ */
+static bool
+judges_second(const struct roster *r, uint32_t peer, uint64_t now_ns)
+{
+	return (r->words[peer].flags & ROSTER_UNHEARD) && r->phase == ROSTER_ADMITTED &&
+	       quorum_count(roster_admitted(r, now_ns) & ~replica_bit(peer)) + 1 >=
+		   r->config.quorum;
+}
+
 void
 roster_take(struct roster *r, uint32_t peer, const struct roster_word *word, uint64_t now_ns)
 {
@@ -213,8 +225,11 @@ roster_take(struct roster *r, uint32_t peer, const struct roster_word *word, uin
 		r->phase = ROSTER_CONFLICT;
 	if (word->echo != r->config.nonce || r->phase == ROSTER_CONFLICT)
 		return;
-	if (r->config.liars == 0 && word_refutes(r, &r->words[peer]))
+	if (r->config.liars == 0 && word_refutes(r, &r->words[peer])) {
+		if (judges_second(r, peer, now_ns))
+			return;
 		contradiction_note(r, 0);
+	}
 	if (word->history.nonces[word->history.runs % ROSTER_HISTORY] != word->nonce)
 		return;
 	bool objected = objects(r, peer);
@@ -287,6 +302,7 @@ roster_word(const struct roster *r, uint32_t peer)
 	    .flags = (uint32_t)r->stored.flags | ROSTER_AUDITS | ROSTER_COMMANDS_V5 |
 		     (r->lost ? ROSTER_LOST : 0u) |
 		     (flagged(r, 0) == others(r) ? ROSTER_HEARD_ALL : 0u) |
+		     (set_has(r->heard, peer) ? 0u : ROSTER_UNHEARD) |
 		     (objects(r, peer) ? ROSTER_OBJECTS : 0u) |
 		     (is_replaced(r, peer) ? ROSTER_REPLACED : 0u) |
 		     (r->stored.peers[peer].nonce == nonce ? ROSTER_RECORDED : 0u),

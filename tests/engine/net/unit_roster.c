@@ -358,6 +358,31 @@ reset_time_proves_nothing(void)
 	CU_ASSERT(!roster_excludes(replicas[0].resumed, own, 3 * hour_us));
 }
 
+/* Each side knows a run of replica 2 that the other lacks. Either may be the first to hear. */
+static void
+dead_branch_returns(void)
+{
+	for (uint32_t order = 0; order < 2 * 27; order++) {
+		begin(3, true);
+		EXPECT("VVV");
+		up[1] = false;
+		EXPECT("V-V");
+		const struct roster_record image = replicas[2].stored;
+		restart(2);
+		EXPECT("V-V");
+		up[0] = false;
+		restart(1);
+		start(2, image);
+		EXPECT("-VV");
+		up[0] = true;
+		if (order % 2 == 0)
+			restart(0);
+		for (uint32_t i = 0, left = order / 2; i < 3; i++, left /= 3)
+			turn(left % 3);
+		EXPECT("CVV");
+	}
+}
+
 static const struct unit_story stories[] = {
     {"witnesses found an epoch at once", witnesses_found_at_once},
     {"a first start takes a quorum, with disks after a wait", first_start},
@@ -369,6 +394,7 @@ static const struct unit_story stories[] = {
     {"a known copy waits for the replicas that may know better", known_copy},
     {"a replica stays out if others went on with an old copy", unnoticed_copy},
     {"a replaced host that returns stops only itself", replaced_host_returns},
+    {"a dead branch stops only itself, whoever hears first", dead_branch_returns},
     {"rolling backups are merged or refused", rolling_backup},
     {"a flapping peer does not keep a torn replica out", torn_wait_is_bounded},
     {"another peer's conflict lifts no objection", only_the_objector_withdraws},

@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Second users of a key, closed ports, full disks and strangers leave the cluster serving."""
 import contextlib
+import os
 import shutil
 import socket
 import struct
@@ -192,6 +193,8 @@ def full_leaver(folder):
         c.kill(others[1])
         c.says(full, "spends its reserve")
         c.start(others[1])
+        # Catching up may leave nothing. This is too little for a whole reserve.
+        os.truncate(disk / "filler", (disk / "filler").stat().st_size - (24 << 20))
         c.until("a reserve", lambda: (disk / "reserve").stat().st_size >= 1 << 20)
         fill(disk)
         c.replace(full)

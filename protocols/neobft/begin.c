@@ -145,7 +145,9 @@ neobft_begin_advance(struct neobft *r, struct outbox *out)
 		return;
 	}
 	bool undone = !r->me.config.durable && r->executed != state.seq;
-	if (can_build(r, next) && (RULE(NEOBFT_ADOPTS_UNHELD) || !undone)) {
+	/* A new member may be fetching the epoch's opening state, which the holders will drop. */
+	bool baseless = r->start.rank == 0 && r->moving && is_held(r, state.rank);
+	if (can_build(r, next) && !baseless && (RULE(NEOBFT_ADOPTS_UNHELD) || !undone)) {
 		const uint8_t *built32 =
 		    RULE(NEOBFT_STATE_KEPT) ? build(r, state.seq, out) : state.state32;
 		if (built32 == NULL || !lasts)

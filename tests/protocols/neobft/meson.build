@@ -1,6 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 mode_settings += {'neobft': {'unawaited': 'durability'}}
-protocol_units += {'neobft_turns': files('unit_neobft_turns.c')}
+protocol_units += {
+  'neobft_fetches': files('unit_neobft_fetches.c'),
+  'neobft_turns': files('unit_neobft_turns.c'),
+}
 protocol_scenarios += {
   'scenarios_neobft': files('unit_scenarios_neobft.c'),
   'replays_neobft': files('unit_replays_neobft.c'),

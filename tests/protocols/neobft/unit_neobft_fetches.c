@@ -1,0 +1,214 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Replica 0 of four fetches beginnings, step by step. The test is its engine and its peers. */
+#include "protocols/neobft/replica.h"
+#include "tests/support/unit.h"
+
+enum { RECORDS_MAX = 16 };
+
+struct stored {
+	struct message_header header;
+	uint8_t body[1024];
+};
+
+static const uint8_t STATE32[32] = {1};
+
+static struct {
+	struct neobft *r;
+	struct outbox out;
+	struct stored envelopes[NEOBFT_SENDS_PER_STEP];
+	struct stored journal[RECORDS_MAX];
+	uint32_t records_count;
+	bool unsaved; /* a fetched state lacks its snapshot */
+} rig;
+
+static uint32_t
+keep(void *keeper, const struct message_header *header, const uint8_t *rest, bool awaited)
+{
+	(void)keeper;
+	(void)awaited;
+	check(rig.records_count < RECORDS_MAX && header->size <= sizeof(struct stored));
+	struct stored *record = &rig.journal[rig.records_count++];
+	record->header = *header;
+	memcpy(record->body, rest, header->size - sizeof(*header));
+	return rig.out.keeps_ready - 1;
+}
+
+static struct keep_progress
+progress(const void *keeper)
+{
+	(void)keeper;
+	return (struct keep_progress){rig.records_count, rig.unsaved ? 0 : rig.records_count};
+}
+
+static void
+step(struct event event)
+{
+	rig.out = (struct outbox){.sends_ready = NEOBFT_SENDS_PER_STEP,
+	    .keep = keep,
+	    .progress = progress,
+	    .keeps_ready = NEOBFT_KEEPS_PER_STEP};
+	for (uint32_t i = 0; i < NEOBFT_SENDS_PER_STEP; i++) {
+		rig.out.sends[i].header = &rig.envelopes[i].header;
+		rig.out.sends[i].capacity = sizeof(struct stored);
+	}
+	event.now_ns = 1;
+	neobft_replica.step(rig.r, &event, &rig.out);
+}
+
+static void
+state_move(uint64_t seq)
+{
+	step((struct event){
+	    .type = EVENT_STATE, .moved = {.seq = seq, .state_digest32 = STATE32, .done = true}});
+}
+
+/* From the snapshot at this slot (0: none), and the journal's first records. */
+static void
+life_start(uint64_t snapshot, uint32_t records_count)
+{
+	const struct protocol_config config = {.replicas_count = 4,
+	    .sequencers_count = 1,
+	    .faults = 1,
+	    .instances_count = 1,
+	    .slots_count = 1,
+	    .durable = true,
+	    .batch_count_max = 1,
+	    .batch_size_max = 256,
+	    .window = 4,
+	    .checkpoint_interval = 8,
+	    .view_timeout_ns = 20000000};
+	size_t size = neobft_replica.size(&config);
+	free(rig.r);
+	rig.r = aligned_alloc(64, size);
+	check(rig.r != NULL);
+	memset(rig.r, 0, size);
+	neobft_replica.init(rig.r, &config);
+	rig.records_count = records_count;
+	rig.unsaved = false;
+	if (snapshot != 0)
+		state_move(snapshot);
+	for (uint32_t i = 0; i < records_count; i++) {
+		const struct stored *record = &rig.journal[i];
+		const struct message m = {.header = &record->header,
+		    .body = record->body,
+		    .body_size = record->header.size - (uint32_t)sizeof(record->header)};
+		step((struct event){.type = EVENT_REMEMBERED, .message = &m});
+	}
+}
+
+/* Replicas 1 and 2, both at slot 1. */
+static void
+peers_say(uint8_t type, uint64_t view, const void *digest32)
+{
+	for (uint16_t sender = 1; sender <= 2; sender++) {
+		struct message_header h = {.type = type, .sender = sender, .view = view, .seq = 1};
+		const struct message m = {.header = &h, .body = h.digest};
+		if (digest32 != NULL)
+			memcpy(h.digest, digest32, 32);
+		step((struct event){.type = EVENT_MESSAGE, .message = &m});
+	}
+}
+
+static void
+proof_show(uint64_t view, uint64_t seq)
+{
+	struct begun begun = {
+	    .head = {.start = {.rank = view + 1, .seq = seq, .life = 1}, .signers = 0xe}};
+	memcpy(begun.head.start.state32, STATE32, 32);
+	const struct message_header h = {.type = NEOBFT_VIEW_BEGUN, .view = view, .seq = seq};
+	const struct message m = {
+	    .header = &h, .body = (const uint8_t *)&begun, .body_size = sizeof(begun)};
+	step((struct event){.type = EVENT_MESSAGE, .message = &m});
+}
+
+static bool
+fetches(uint64_t seq)
+{
+	const struct delivery *d = &rig.out.deliveries[0];
+	return rig.out.deliveries_count == 1 && d->kind == DELIVERY_TRANSFER && d->seq == seq;
+}
+
+/* View 1 is bypassed, and view 2 begins at `seq`. The epoch's opening state never comes. */
+static void
+new_member_joins_at(uint64_t seq)
+{
+	life_start(0, 0);
+	proof_show(1, 6);
+	CU_ASSERT(fetches(6));
+	peers_say(NEOBFT_WISH, 2, NULL);
+	peers_say(NEOBFT_VIEW_CHANGE, 2, &(struct leaving){.rank = 1, .seen = 5});
+	CU_ASSERT(fetches(0));
+	peers_say(NEOBFT_STATUS, 2, &(struct standing){.rank = 3});
+	proof_show(2, seq);
+	CU_ASSERT_FATAL(fetches(seq));
+	state_move(seq);
+	CU_ASSERT(neobft_speaks(rig.r) && rig.r->voted == seq);
+}
+
+static void
+new_member_gives_up_the_opening(void)
+{
+	new_member_joins_at(4);
+	new_member_joins_at(1);
+}
+
+/* A release that ignores VIEW-CONFIRM records goes by the last STATUS among these. */
+static bool
+older_is_silent(uint32_t records_count)
+{
+	struct memory stand = {0};
+	for (uint32_t i = 0; i < records_count; i++) {
+		if (rig.journal[i].header.type == NEOBFT_STATUS)
+			memcpy(&stand, rig.journal[i].body, sizeof(stand));
+	}
+	return stand.silent != 0;
+}
+
+static void
+life_resume(uint64_t rank)
+{
+	CU_ASSERT_FALSE(neobft_replica.recovering(rig.r));
+	step((struct event){.type = EVENT_TIMEOUT});
+	CU_ASSERT(rig.r->start.rank == rank && !rig.r->silent && !rig.r->stranded);
+	CU_ASSERT_FALSE(older_is_silent(rig.records_count));
+}
+
+/* It would take the snapshot of view 1's beginning for a foreign one, and lower its bound. */
+static void
+older_release_is_silent_until_adoption(void)
+{
+	life_start(0, 0);
+	proof_show(0, 1);
+	step((struct event){.type = EVENT_TIMEOUT});
+	step((struct event){.type = EVENT_EXECUTED,
+	    .executed = {.seq = 1, .state_digest32 = STATE32, .last = true}});
+	proof_show(1, 7);
+	CU_ASSERT_FATAL(fetches(7));
+	CU_ASSERT_FALSE(older_is_silent(rig.records_count));
+	rig.unsaved = true;
+	state_move(7);
+	uint32_t arrived = rig.records_count;
+	CU_ASSERT(rig.r->start.rank == 1 && older_is_silent(arrived));
+
+	rig.unsaved = false;
+	peers_say(NEOBFT_VIEW_CHANGE, 1, &(struct leaving){.rank = 1, .seen = 6});
+	CU_ASSERT(rig.r->start.rank == 2 && !older_is_silent(rig.records_count));
+	CU_ASSERT_EQUAL(rig.journal[arrived].header.type, NEOBFT_VIEW_BEGUN);
+
+	/* The power fails before the snapshot is whole. */
+	life_start(0, arrived);
+	life_resume(1);
+
+	/* Or after that; and the journal is restated before the first step. */
+	life_start(7, arrived);
+	(void)neobft_replica.restate(rig.r, 0, &rig.out);
+	CU_ASSERT(older_is_silent(rig.records_count));
+	life_resume(2);
+}
+
+static const struct unit_story stories[] = {
+    {"a new member gives up the opening state", new_member_gives_up_the_opening},
+    {"an older release is silent until adoption", older_release_is_silent_until_adoption},
+};
+
+UNIT_MAIN("neobft_fetches", stories)

@@ -97,7 +97,8 @@ command_migrate(const struct verb_line *line)
 	if (done && !offline_is_complete() && line->texts[VERB_PARTIAL] == NULL)
 		done = dump_fail(
 		    "acknowledged operations may be missing: give --data for all replicas, "
-		    "run the old version until they have recovered, or give --partial");
+		    "run the old version until they have recovered and stop all at once, "
+		    "or give --partial");
 	done = done && state_write(executor, &next, line->operands[2]);
 	offline_close();
 	if (!done)

@@ -197,6 +197,15 @@ rank_is_in_doubt(const struct rank_log *chosen, const struct rank_log *other, bo
 	uint64_t settled = revocable ? chosen->snapshot : chosen->replayed;
 	if (!rank_contains(chosen, other, revocable ? other->snapshot : other->replayed))
 		return true;
+	/* In NeoBFT a snapshot may be of a beginning that a later view has bypassed. */
+	if (revocable && !other->view_unknown && other->view > chosen->view &&
+	    other->accepted <= settled)
+		return true;
+	/* As in rank_settled(): speculation does not reach back beyond the sums. */
+	if (revocable && views_known && chosen->view > other->view &&
+	    chosen->accepted > settled + RANK_SUMS &&
+	    chosen->accepted <= chosen->replayed + RANK_SUMS)
+		settled = chosen->accepted - RANK_SUMS;
 	/* With a sequencer, a vote counts even behind a batch that has lost its slot. */
 	if (other->accepted <= settled || (!speculative && !rank_contains(chosen, other, settled)))
 		return false;

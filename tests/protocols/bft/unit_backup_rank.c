@@ -399,7 +399,36 @@ a_provable_log_is_preferred(void)
 	CU_ASSERT_EQUAL(rank_choose_stable(logs, 3, false), 2);
 }
 
+/* Replica 0 has fetched the beginning of NeoBFT's view 1, which view 2 has bypassed. */
+static void
+a_bypassed_snapshot_proves_nothing(void)
+{
+	const struct rank_cluster cluster = {
+	    .replicas_count = LARGER, .faults = 2, .instances_count = 1, .speculative = true};
+	logs[0] = (struct rank_log){.snapshot = 10, .replayed = 10, .accepted = 10, .view = 1};
+	for (uint64_t end = 4; end <= 11; end++) {
+		for (uint32_t i = 1; i < LARGER; i++)
+			logs[i] = (struct rank_log){.accepted = end, .view = 2, .replica = i};
+		struct rank_verdict v = rank_judge(logs, LARGER, set_below(LARGER), &cluster);
+		CU_ASSERT(v.best != 0 || (!v.complete && v.doubts != 0));
+	}
+}
+
+/* The leader was stopped first, long after the last snapshot. */
+static void
+a_stop_in_turn_is_complete(void)
+{
+	const struct rank_cluster cluster = {
+	    .replicas_count = 3, .faults = 1, .instances_count = 1, .speculative = true};
+	for (uint32_t i = 0; i < 3; i++)
+		logs[i] = (struct rank_log){
+		    .replayed = 5000, .accepted = 5010, .view = i > 0, .replica = i};
+	CU_ASSERT(rank_judge(logs, 3, set_below(3), &cluster).complete);
+}
+
 static const struct unit_story stories[] = {
+    {"a bypassed snapshot proves nothing", a_bypassed_snapshot_proves_nothing},
+    {"a stop in turn is complete", a_stop_in_turn_is_complete},
     {"acknowledged blocks are kept", acknowledged_blocks_are_kept},
     {"two rivals lose", two_rivals_lose},
     {"stable leaders", stable_leaders},

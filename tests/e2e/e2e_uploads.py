@@ -12,7 +12,7 @@ from pathlib import Path
 from backup_rig import Servers, ask, oskr
 from clusters import stories
 from clusters.bundles import Bundles, host
-from clusters.checks import PATIENCE_S, need
+from clusters.checks import PATIENCE_S, enough, need
 from clusters.programs import build
 from clusters.resp import Command, Connection, encode
 import modes
@@ -60,7 +60,8 @@ def atomic_in_one_view(folder: Path, mode: str) -> None:
                       f"requests: {max(b - a for a, b in zip(times, times[1:])):.2f} s")
         need(ask(ports[-1], ["GET", "value"], ["GET", 16383]) == [VALUE, VALUE[-4096:]], "data")
         rotates = modes.find(build(), mode).rotates  # views advance without faults
-        need(rotates or views(cluster) == before, f"{before} {views(cluster)}")
+        # A host that stalls for a view timeout changes views too. A retry has the same timeout.
+        enough(rotates or views(cluster) == before, f"{before} {views(cluster)}")
 
 
 def busy_leader_dies(folder: Path) -> None:

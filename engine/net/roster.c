@@ -186,30 +186,42 @@ run_note(struct roster *r, uint32_t peer)
 	r->record.ran |= replica_bit(peer);
 }
 
+/* The replicas of which the word relays another run than the one on record under that number. */
+static replica_set
+forks_of(const struct roster *r, const struct roster_word *word)
+{
+	replica_set set = 0;
+	for (uint32_t i = 0; i < ROSTER_RELAYED && word->phase != ROSTER_CONFLICT; i++) {
+		const struct roster_start *start = &word->relayed[i];
+		if (roster_refutes(&r->record, start) &&
+		    start->run != (uint32_t)r->record.peers[start->replica].number + 1)
+			set |= replica_bit(start->replica);
+	}
+	return set;
+}
+
 /* Has the sender's history gone on without us? One that has stopped speaks of a dead branch. */
 static bool
 word_refutes(const struct roster *r, const struct roster_word *word)
 {
 	if (word->phase == ROSTER_CONFLICT)
 		return false;
+	/* A fork speaks against both branches, so a passive replica stops nobody with it. */
+	replica_set moot = (word->flags & ROSTER_PASSIVE) ? forks_of(r, word) : 0;
 	for (uint32_t i = 0; i < ROSTER_RELAYED; i++) {
-		if (roster_refutes(&r->record, &word->relayed[i]))
+		if (roster_refutes(&r->record, &word->relayed[i]) &&
+		    !set_has(moot, word->relayed[i].replica))
 			return true;
 	}
 	return roster_excludes(word->resumed, r->record.committed, r->wall_us) ||
 	       ((word->flags & ROSTER_VOTED) && roster_refutes(&r->record, &word->start));
 }
 
-/*
- * Both branches of a history may have evidence against the other. So that a quorum does not stop
- * for a single replica, it lets that replica judge first.
- */
-static bool
-judges_second(const struct roster *r, uint32_t peer, uint64_t now_ns)
+/* The admitted peers that have judged a recent word of this process. */
+static replica_set
+partners(const struct roster *r)
 {
-	return (r->words[peer].flags & ROSTER_UNHEARD) && r->phase == ROSTER_ADMITTED &&
-	       quorum_count(roster_admitted(r, now_ns) & ~replica_bit(peer)) + 1 >=
-		   r->config.quorum;
+	return r->heard & in_phase(r, ROSTER_ADMITTED) & ~flagged(r, ROSTER_UNHEARD);
 }
 
 void
@@ -226,9 +238,11 @@ roster_take(struct roster *r, uint32_t peer, const struct roster_word *word, uin
 	if (word->echo != r->config.nonce || r->phase == ROSTER_CONFLICT)
 		return;
 	if (r->config.liars == 0 && word_refutes(r, &r->words[peer])) {
-		if (judges_second(r, peer, now_ns))
-			return;
 		contradiction_note(r, 0);
+	} else if (r->config.liars == 0 && forks_of(r, word) != 0) {
+		/* The other branch counts as silent. */
+		r->words[peer].echo = 0;
+		return;
 	}
 	if (word->history.nonces[word->history.runs % ROSTER_HISTORY] != word->nonce)
 		return;
@@ -275,15 +289,16 @@ resumption_for(const struct roster *r, uint32_t peer)
 	return best;
 }
 
-/* Those of silent replicas come first, since the others can speak for themselves. */
+/* Forks come first, then silent replicas, since the others can speak for themselves. */
 static void
 starts_relay(const struct roster *r, uint32_t peer, struct roster_word *word)
 {
 	replica_set rest = quorum_everybody(r->config.replicas_count) & ~replica_bit(peer);
 	replica_set silent = others(r) & ~r->heard;
-	const replica_set groups[] = {rest & silent, rest & ~silent};
+	replica_set forks = rest & forks_of(r, &r->words[peer]);
+	const replica_set groups[] = {forks, rest & ~forks & silent, rest & ~forks & ~silent};
 	uint32_t count = 0;
-	for (uint32_t i = 0; i < 2; i++) {
+	for (uint32_t i = 0; i < 3; i++) {
 		for (replica_set left = groups[i]; left != 0 && count < ROSTER_RELAYED;
 		     left &= left - 1) {
 			word->relayed[count] = r->record.unchecked[set_first(left)];
@@ -303,6 +318,7 @@ roster_word(const struct roster *r, uint32_t peer)
 		     (r->lost ? ROSTER_LOST : 0u) |
 		     (flagged(r, 0) == others(r) ? ROSTER_HEARD_ALL : 0u) |
 		     (set_has(r->heard, peer) ? 0u : ROSTER_UNHEARD) |
+		     (r->phase != ROSTER_ADMITTED || roster_is_isolated(r) ? ROSTER_PASSIVE : 0u) |
 		     (objects(r, peer) ? ROSTER_OBJECTS : 0u) |
 		     (is_replaced(r, peer) ? ROSTER_REPLACED : 0u) |
 		     (r->stored.peers[peer].nonce == nonce ? ROSTER_RECORDED : 0u),
@@ -475,6 +491,7 @@ static void
 admitted_step(struct roster *r, uint64_t now_ns)
 {
 	replica_set admitted = roster_admitted(r, now_ns);
+	replica_set judged = partners(r);
 	struct roster_point *own = &r->record.resumptions[r->record.history.runs % ROSTER_HISTORY];
 	r->dirty |=
 	    r->record.admitted != r->record.history.runs || own->position != r->resumed.position;
@@ -483,13 +500,13 @@ admitted_step(struct roster *r, uint64_t now_ns)
 	for (uint32_t i = 0; i < r->config.replicas_count; i++) {
 		const struct roster_start *start = &r->words[i].start;
 		if (i != r->config.self)
-			resumption_note(r, i, set_has(admitted, i));
+			resumption_note(r, i, set_has(judged, i));
 		if (now_ns >= r->note_ns &&
 		    r->record.peers[i].written != r->stored.peers[i].written) {
 			r->note_ns = now_ns + ROSTER_NOTE_NS;
 			r->dirty = true;
 		}
-		if ((admitted & flagged(r, ROSTER_HEARD_ALL)) == others(r) || r->config.liars > 0) {
+		if ((judged & flagged(r, ROSTER_HEARD_ALL)) == others(r) || r->config.liars > 0) {
 			r->dirty |= r->record.unchecked[i].nonce != 0;
 			r->record.unchecked[i] = (struct roster_start){0};
 			r->checked[i] = i == r->config.self ? r->config.nonce : r->words[i].nonce;

@@ -64,6 +64,7 @@ enum roster_flags {
 	ROSTER_RECORDED = 1 << 7, /* the receiver's present run */
 	ROSTER_REPLACED = 1 << 8, /* another directory has taken the receiver's place */
 	ROSTER_UNHEARD = 1 << 16, /* it has not judged a recent word of the receiver */
+	ROSTER_PASSIVE = 1 << 17, /* its protocol gets no messages */
 };
 
 struct roster_history {

@@ -383,6 +383,105 @@ dead_branch_returns(void)
 	}
 }
 
+static void
+turns_take(const char *order)
+{
+	for (; *order != '\0'; order++)
+		turn((uint32_t)(*order - '0'));
+}
+
+/* The first f replicas write with the last. Then the rest go on with its image. */
+static void
+branches_make(uint32_t count, bool restarts)
+{
+	uint32_t last = count - 1;
+	begin(count, true);
+	settled();
+	for (uint32_t i = count / 2; i < last; i++)
+		up[i] = false;
+	settled();
+	const struct roster_record image = replicas[last].stored;
+	if (restarts)
+		restart(last);
+	replicas[last].written = 9;
+	settled();
+	memset(up, 0, sizeof(up));
+	for (uint32_t i = count / 2; i < last; i++)
+		restart(i);
+	start(last, image);
+	EXPECT(count == 3 ? "-VV" : "--VVV");
+}
+
+static void
+one_word_suffices(void)
+{
+	branches_make(5, false);
+	up[0] = up[1] = true;
+	turns_take("1024301");
+	up[0] = up[1] = false;
+	turn(4);
+	up[0] = up[1] = true;
+	up[4] = false;
+	EXPECT("CCVV-");
+}
+
+static void
+evidence_awaits_judgement(void)
+{
+	static const struct roster_point resumed[] = {{5, 200}, {20, 300}};
+	begin(3, true);
+	EXPECT("VVV");
+	up[0] = false;
+	replicas[0].position = 9;
+	replicas[0].record.committed = (struct roster_point){9, 100};
+	for (uint32_t i = 0; i < 2; i++) {
+		restart(1);
+		restart(2);
+		replicas[1].resumed = replicas[2].resumed = resumed[i];
+		EXPECT("-VV");
+	}
+	up[0] = true;
+	turns_take("120");
+	EXPECT("CVV");
+}
+
+static void
+dead_branch_meets_restarts(void)
+{
+	for (uint32_t all = 0; all < 2; all++) {
+		branches_make(3, true);
+		up[2] = false;
+		EXPECT("-V-");
+		if (all)
+			restart(1);
+		restart(0);
+		restart(2);
+		turns_take("10");
+		EXPECT("CVV");
+	}
+}
+
+static void
+dead_branch_among_five(void)
+{
+	branches_make(5, true);
+	restart(0);
+	turns_take("020");
+	EXPECT("C-VVV");
+}
+
+/* Neither has a quorum, but their protocols would make one together. */
+static void
+branches_never_merge(void)
+{
+	branches_make(5, true);
+	up[4] = false;
+	EXPECT("--VV-");
+	up[0] = up[1] = true;
+	const char *letters = settled();
+	CU_ASSERT(strncmp(letters, "CC", 2) == 0 || strncmp(letters + 2, "CC", 2) == 0);
+}
+
 static const struct unit_story stories[] = {
     {"witnesses found an epoch at once", witnesses_found_at_once},
     {"a first start takes a quorum, with disks after a wait", first_start},
@@ -395,6 +494,11 @@ static const struct unit_story stories[] = {
     {"a replica stays out if others went on with an old copy", unnoticed_copy},
     {"a replaced host that returns stops only itself", replaced_host_returns},
     {"a dead branch stops only itself, whoever hears first", dead_branch_returns},
+    {"one word of an image stops those that know better", one_word_suffices},
+    {"evidence is kept until the peer has judged it", evidence_awaits_judgement},
+    {"a dead branch stops no quorum that restarts", dead_branch_meets_restarts},
+    {"nor one that has more starts than a word holds", dead_branch_among_five},
+    {"two running branches never merge", branches_never_merge},
     {"rolling backups are merged or refused", rolling_backup},
     {"a flapping peer does not keep a torn replica out", torn_wait_is_bounded},
     {"another peer's conflict lifts no objection", only_the_objector_withdraws},

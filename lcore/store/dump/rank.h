@@ -26,7 +26,7 @@ struct rank_log {
 	uint64_t view;		  /* the last that its replica has entered */
 	uint32_t replica;	  /* has one vote, however many copies of its directory there are */
 	uint32_t sums[RANK_SUMS]; /* of the batches after the snapshot, at position % RANK_SUMS */
-	bool view_unknown;	  /* `view` proves nothing; it is 0 after damage */
+	bool view_unknown;	  /* `view` proves nothing, as after damage */
 	uint64_t gaps[LIMIT_INSTANCES]; /* each instance's first missing position; 0: unknown */
 };
 
@@ -199,9 +199,9 @@ rank_is_in_doubt(const struct rank_log *chosen, const struct rank_log *other, bo
 		return true;
 	/* In NeoBFT a snapshot may be of a beginning that a later view has bypassed. */
 	if (revocable && !other->view_unknown && other->view > chosen->view &&
-	    other->accepted <= settled)
+	    (other->accepted <= settled || (settled != 0 && chosen->replayed == settled)))
 		return true;
-	/* As in rank_settled(): speculation does not reach back beyond the sums. */
+	/* What precedes the sums was replayed, and replay never speculates. */
 	if (revocable && views_known && chosen->view > other->view &&
 	    chosen->accepted > settled + RANK_SUMS &&
 	    chosen->accepted <= chosen->replayed + RANK_SUMS)
@@ -296,7 +296,8 @@ rank_prove(const struct rank_log *logs, uint32_t count, replica_set intact,
 	/* Each instance may have had another quorum, so that only one replica has all batches. */
 	uint32_t spare = c->instances_count == 1 ? c->faults : 0;
 	uint32_t missing = c->replicas_count - set_count(intact);
-	if (v.doubts != 0 || missing > spare)
+	/* After damage, a speculative state need not be of its log's history. */
+	if (v.doubts != 0 || missing > spare || (c->speculative && chosen->view_unknown))
 		return v;
 	at = rank_unproven(logs, count, chosen, settled, c->instances_count, c->faults - missing);
 	v.complete = at == 0 || at == c->excluded;

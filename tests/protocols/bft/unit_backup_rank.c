@@ -426,7 +426,40 @@ a_stop_in_turn_is_complete(void)
 	CU_ASSERT(rank_judge(logs, 3, set_below(3), &cluster).complete);
 }
 
+/* Replica 0 has adopted view 2, but still has the snapshot that this view has bypassed. */
+static void
+a_diverged_log_is_not_complete(void)
+{
+	const struct rank_cluster cluster = {
+	    .replicas_count = LARGER, .faults = 2, .instances_count = 1, .speculative = true};
+	static const uint64_t ends[][2] = {{10, 5}, {16, 16}};
+	for (size_t k = 0; k < sizeof(ends) / sizeof(ends[0]); k++) {
+		logs[0] = (struct rank_log){.snapshot = 10, .view = 2, .view_unknown = true};
+		logs[0].replayed = logs[0].accepted = ends[k][0];
+		for (uint32_t i = 1; i < LARGER; i++)
+			logs[i] =
+			    (struct rank_log){.accepted = ends[k][1], .view = 2, .replica = i};
+		replica_set intact = set_below(LARGER) & ~replica_bit(0);
+		struct rank_verdict v = rank_judge(logs, LARGER, intact, &cluster);
+		CU_ASSERT(v.best != 0 || !v.complete);
+	}
+}
+
+/* A request follows the bypassed snapshot, and its retry has the same slot in view 2. */
+static void
+an_equal_tail_proves_no_snapshot(void)
+{
+	const struct rank_cluster cluster = {
+	    .replicas_count = LARGER, .faults = 2, .instances_count = 1, .speculative = true};
+	logs[0] = (struct rank_log){.snapshot = 10, .replayed = 10, .accepted = 11, .view = 1};
+	for (uint32_t i = 1; i < LARGER; i++)
+		logs[i] = (struct rank_log){.accepted = 11, .view = 2, .replica = i};
+	CU_ASSERT(rank_judge(logs, LARGER, set_below(LARGER), &cluster).best != 0);
+}
+
 static const struct unit_story stories[] = {
+    {"a diverged log is not complete", a_diverged_log_is_not_complete},
+    {"an equal tail proves no snapshot", an_equal_tail_proves_no_snapshot},
     {"a bypassed snapshot proves nothing", a_bypassed_snapshot_proves_nothing},
     {"a stop in turn is complete", a_stop_in_turn_is_complete},
     {"acknowledged blocks are kept", acknowledged_blocks_are_kept},

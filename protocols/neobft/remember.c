@@ -325,7 +325,9 @@ on_stand(struct neobft *r, const struct message *m, struct outbox *out)
 	if (stand.proven.rank == r->start.rank && stand.proven.seq == r->executed)
 		r->proven = stand.proven;
 	stable_execute(r, &stand.proven, out);
-	stable_execute(r, &stand.settled, out);
+	/* Without a proof it was only a snapshot, perhaps of a beginning that is now bypassed. */
+	if (stand.settled.seq <= stand.proven.seq)
+		stable_execute(r, &stand.settled, out);
 }
 
 /* It is silent meanwhile, whatever it was. */

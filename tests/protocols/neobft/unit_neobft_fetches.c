@@ -206,9 +206,29 @@ older_release_is_silent_until_adoption(void)
 	life_resume(2);
 }
 
+/* A restart takes view 1's beginning as settled. Then view 2 begins below it. */
+static void
+bypassed_beginning_is_not_replayed(void)
+{
+	life_start(0, 0);
+	proof_show(0, 1);
+	step((struct event){.type = EVENT_TIMEOUT});
+	step((struct event){.type = EVENT_EXECUTED,
+	    .executed = {.seq = 1, .state_digest32 = STATE32, .last = true}});
+	for (uint64_t view = 1, seq = 3; view <= 2; view++, seq--) {
+		proof_show(view, seq);
+		CU_ASSERT_FATAL(fetches(seq));
+		state_move(seq);
+		life_start(seq, rig.records_count);
+		CU_ASSERT_FATAL(rig.r->delivered == seq);
+		life_resume(view + 1);
+	}
+}
+
 static const struct unit_story stories[] = {
     {"a new member gives up the opening state", new_member_gives_up_the_opening},
     {"an older release is silent until adoption", older_release_is_silent_until_adoption},
+    {"a bypassed beginning is not replayed", bypassed_beginning_is_not_replayed},
 };
 
 UNIT_MAIN("neobft_fetches", stories)

@@ -563,7 +563,13 @@ path_run()
 		break
 	done
 	[[ -f $scratch/verdict ]] || cp "$scratch/log" "$scratch/verdict"
-	kill -INT "$replica" 2>/dev/null || true
+	# Not SIGINT, which a background job ignores until it has a handler.
+	kill "$replica" 2>/dev/null || true
+	end=$((SECONDS + 30))
+	while kill -0 "$replica" 2>/dev/null; do
+		((SECONDS < end)) || kill -KILL "$replica" 2>/dev/null || true
+		sleep 0.2
+	done
 	wait "$replica" || true
 	replica=
 }

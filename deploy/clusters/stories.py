@@ -82,7 +82,7 @@ def attempt(story: Story, *arguments: object) -> str:
     except Exception as fault:
         if isinstance(fault, TooShort) and checks.stretch != STRETCHES[-1]:
             return f"too short: {fault!r:.300}"
-        for log in sorted(Path().rglob("*.log"), key=os.path.getmtime)[-8:]:
+        for log in sorted(Path().rglob("*.log"), key=os.path.getmtime)[-12:]:
             lines = log.read_text(errors="replace").splitlines(keepends=True)
             print(f"---- {log}", "".join(x for x in lines if " 0 ops/s" not in x)[-1200:], sep="\n")
         traceback.print_exc(file=sys.stdout)

@@ -788,7 +788,8 @@ enrol_peers_take(struct enrol_peers *peers, const uint8_t *data, uint32_t size, 
 	p->about = about;
 	if (full)
 		p->full_ns = now_ns;
-	if (about.flags & ENROL_ABOUT_FULL)
+	/* If short frames are lost too, that says nothing about the MTU. */
+	if (about.flags & (ENROL_ABOUT_FULL | ENROL_ABOUT_DEAF))
 		p->fulls = 0;
 	return true;
 }

@@ -200,6 +200,14 @@ a_path_that_carries_less_shows(void)
 	pass(40000 * MS, FRAME - 1);
 	CU_ASSERT_EQUAL(enrol_peers_cut(replicas[0], now_ns), 14);
 	replicas_end();
+	/* A path that carries nothing in one direction has another fault. */
+	replicas_start();
+	for (uint32_t i = 0; i < 4 * ENROL_FULL_TRIES; i++, now_ns += 100 * MS) {
+		CU_ASSERT_TRUE(tells(replicas[1], 0));
+		(void)about_write(replicas[0], 1);
+		CU_ASSERT_EQUAL(enrol_peers_cut(replicas[0], now_ns), 0);
+	}
+	replicas_end();
 }
 
 /* Replica 1 starts anew: no second process. One that goes on beside it is one. */

@@ -200,28 +200,39 @@ forks_of(const struct roster *r, const struct roster_word *word)
 	return set;
 }
 
-/* Has the sender's history gone on without us? One that has stopped speaks of a dead branch. */
-static bool
-word_refutes(const struct roster *r, const struct roster_word *word)
-{
-	if (word->phase == ROSTER_CONFLICT)
-		return false;
-	/* A fork speaks against both branches, so a passive replica stops nobody with it. */
-	replica_set moot = (word->flags & ROSTER_PASSIVE) ? forks_of(r, word) : 0;
-	for (uint32_t i = 0; i < ROSTER_RELAYED; i++) {
-		if (roster_refutes(&r->record, &word->relayed[i]) &&
-		    !set_has(moot, word->relayed[i].replica))
-			return true;
-	}
-	return roster_excludes(word->resumed, r->record.committed, r->wall_us) ||
-	       ((word->flags & ROSTER_VOTED) && roster_refutes(&r->record, &word->start));
-}
-
 /* The admitted peers that have judged a recent word of this process. */
 static replica_set
 partners(const struct roster *r)
 {
 	return r->heard & in_phase(r, ROSTER_ADMITTED) & ~flagged(r, ROSTER_UNHEARD);
+}
+
+/*
+ * A fork speaks against both branches. A quorum disregards it if the peer is passive, because its
+ * answer will stop that peer. Otherwise whoever hears first stops.
+ */
+static replica_set
+forks_outvoted(const struct roster *r, uint32_t peer)
+{
+	bool outvoted = (r->words[peer].flags & ROSTER_PASSIVE) && r->phase == ROSTER_ADMITTED &&
+			quorum_count(partners(r) & ~replica_bit(peer)) + 1 >= r->config.quorum;
+	return outvoted ? forks_of(r, &r->words[peer]) & ~replica_bit(peer) : 0;
+}
+
+/* Has the sender's history gone on without us? One that has stopped speaks of a dead branch. */
+static bool
+word_refutes(const struct roster *r, uint32_t peer)
+{
+	const struct roster_word *word = &r->words[peer];
+	if (word->phase == ROSTER_CONFLICT)
+		return false;
+	for (uint32_t i = 0; i < ROSTER_RELAYED; i++) {
+		if (roster_refutes(&r->record, &word->relayed[i]) &&
+		    !set_has(forks_outvoted(r, peer), word->relayed[i].replica))
+			return true;
+	}
+	return roster_excludes(word->resumed, r->record.committed, r->wall_us) ||
+	       ((word->flags & ROSTER_VOTED) && roster_refutes(&r->record, &word->start));
 }
 
 void
@@ -237,7 +248,7 @@ roster_take(struct roster *r, uint32_t peer, const struct roster_word *word, uin
 		r->phase = ROSTER_CONFLICT;
 	if (word->echo != r->config.nonce || r->phase == ROSTER_CONFLICT)
 		return;
-	if (r->config.liars == 0 && word_refutes(r, &r->words[peer])) {
+	if (r->config.liars == 0 && word_refutes(r, peer)) {
 		contradiction_note(r, 0);
 	} else if (r->config.liars == 0 && forks_of(r, word) != 0) {
 		/* The other branch counts as silent. */

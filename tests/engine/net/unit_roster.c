@@ -446,22 +446,6 @@ evidence_awaits_judgement(void)
 }
 
 static void
-dead_branch_meets_restarts(void)
-{
-	for (uint32_t all = 0; all < 2; all++) {
-		branches_make(3, true);
-		up[2] = false;
-		EXPECT("-V-");
-		if (all)
-			restart(1);
-		restart(0);
-		restart(2);
-		turns_take("10");
-		EXPECT("CVV");
-	}
-}
-
-static void
 dead_branch_among_five(void)
 {
 	branches_make(5, true);
@@ -482,6 +466,40 @@ branches_never_merge(void)
 	CU_ASSERT(strncmp(letters, "CC", 2) == 0 || strncmp(letters + 2, "CC", 2) == 0);
 }
 
+/* The image has had a further run, whose start the dead branch cannot refute. */
+static void
+dead_branch_boots_first(void)
+{
+	branches_make(3, true);
+	restart(2);
+	replicas[2].written = 9;
+	EXPECT("-VV");
+	up[1] = false;
+	restart(0);
+	restart(2);
+	replicas[2].written = 9;
+	settled();
+	restart(1);
+	EXPECT("CVV");
+}
+
+static void
+fork_outlasts_replacement(void)
+{
+	branches_make(3, true);
+	up[2] = false;
+	EXPECT("-V-");
+	up[0] = true;
+	settled();
+	start(2, empty);
+	for (uint32_t i = 0; i < 3 * 10; i++) {
+		up[0] = i % 3 != 1;
+		up[1] = i % 3 != 0;
+		turn(i % 3);
+	}
+	CU_ASSERT_PTR_NOT_NULL(strchr(settled(), 'C'));
+}
+
 static const struct unit_story stories[] = {
     {"witnesses found an epoch at once", witnesses_found_at_once},
     {"a first start takes a quorum, with disks after a wait", first_start},
@@ -496,9 +514,10 @@ static const struct unit_story stories[] = {
     {"a dead branch stops only itself, whoever hears first", dead_branch_returns},
     {"one word of an image stops those that know better", one_word_suffices},
     {"evidence is kept until the peer has judged it", evidence_awaits_judgement},
-    {"a dead branch stops no quorum that restarts", dead_branch_meets_restarts},
-    {"nor one that has more starts than a word holds", dead_branch_among_five},
+    {"a dead branch stops no quorum with more starts than a word holds", dead_branch_among_five},
     {"two running branches never merge", branches_never_merge},
+    {"a dead branch that boots first still stops", dead_branch_boots_first},
+    {"a new disk erases no fork that was seen", fork_outlasts_replacement},
     {"rolling backups are merged or refused", rolling_backup},
     {"a flapping peer does not keep a torn replica out", torn_wait_is_bounded},
     {"another peer's conflict lifts no objection", only_the_objector_withdraws},

@@ -64,6 +64,8 @@ neobft_begin_adopt(struct neobft *r, struct outbox *out)
 	for (uint32_t i = 0; i < NEOBFT_UNSTABLE_MAX; i++)
 		r->buried += r->recent[i] > r->anchor;
 	r->begun = r->next;
+	/* A snapshot counts as stable, but may be of a beginning that is now bypassed. */
+	r->stable = min_u64(r->stable, r->begun.head.start.seq);
 	neobft_begin_take(r, out);
 	neobft_log_restart(r);
 }

@@ -117,7 +117,8 @@ on_stand(struct neobft_rehearsal *r, const uint8_t *body, size_t size)
 	memcpy(&stand, body, min_u64(size, sizeof(stand)));
 	skipped_note(r, &stand);
 	stable_execute(r, &stand.proven);
-	stable_execute(r, &stand.settled);
+	if (stand.settled.seq <= stand.proven.seq)
+		stable_execute(r, &stand.settled);
 	periodic_note(r, &stand.settled);
 	periodic_note(r, &stand.proven);
 	/* Nothing is answered on top of a fetched state until that is in a snapshot. */

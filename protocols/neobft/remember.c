@@ -294,6 +294,10 @@ on_next(struct neobft *r, const struct message *m)
 static void
 stable_execute(struct neobft *r, const struct vote *vote, struct outbox *out)
 {
+	/* This view has bypassed the snapshot. With --until, no digest would show that. */
+	const struct vote *base = &r->settled;
+	if (base->rank != 0 && base->rank < r->start.rank && base->seq >= r->start.seq)
+		return;
 	if (r->retrace != 0 || r->stranded || vote->rank != r->start.rank ||
 	    vote->seq <= r->executed || !is_whole(r, r->executed, vote->seq))
 		return;

@@ -225,7 +225,51 @@ bypassed_beginning_is_not_replayed(void)
 	}
 }
 
+/* It restarts from view 1's beginning at 12, and adopts view 2 at 6 without the state. */
+static void
+snapshot_bypass(void)
+{
+	life_start(0, 0);
+	proof_show(1, 12);
+	state_move(12);
+	life_start(12, rig.records_count);
+	life_resume(2);
+	peers_say(NEOBFT_STATUS, 2, &(struct standing){.rank = 3});
+	proof_show(2, 6);
+	CU_ASSERT_FATAL(fetches(6) && rig.r->start.rank == 3);
+}
+
+/* Peers tell only of checkpoints above the `stable` of its STATUS. */
+static void
+bypassed_snapshot_hides_no_checkpoint(void)
+{
+	snapshot_bypass();
+	CU_ASSERT(rig.r->stable <= 6);
+}
+
+static void
+record_add(uint8_t type, uint64_t seq, const void *body, uint32_t size)
+{
+	struct message_header h = {.type = type, .view = 2, .seq = seq};
+	h.size = (uint32_t)sizeof(h) + size;
+	(void)keep(NULL, &h, body, false);
+}
+
+static void
+bypassed_snapshot_is_not_continued(void)
+{
+	const struct message_header probe = {.size = sizeof(probe), .proof = PROOF_NONE};
+	const struct memory stand = {.active = 1, .proven = {.rank = 3, .seq = 13}};
+	snapshot_bypass();
+	record_add(MESSAGE_ORDERED, 13, &probe, sizeof(probe));
+	record_add(NEOBFT_STATUS, 6, &stand, sizeof(stand));
+	life_start(12, rig.records_count);
+	CU_ASSERT_EQUAL(rig.r->delivered, 12);
+}
+
 static const struct unit_story stories[] = {
+    {"a bypassed snapshot hides no checkpoint", bypassed_snapshot_hides_no_checkpoint},
+    {"a bypassed snapshot is not continued", bypassed_snapshot_is_not_continued},
     {"a new member gives up the opening state", new_member_gives_up_the_opening},
     {"an older release is silent until adoption", older_release_is_silent_until_adoption},
     {"a bypassed beginning is not replayed", bypassed_beginning_is_not_replayed},

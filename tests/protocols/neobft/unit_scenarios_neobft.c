@@ -701,7 +701,84 @@ other_state_at_the_same_slot(void)
 	scenario_tell(&s);
 }
 
+/* Of seven, replica 1 is bound to 11 and the others to 5. Replica 0 alone gets view 1's proof. */
+static bool
+is_lost_while_bypassing(struct sim *sim, const struct message_header *h, uint16_t to)
+{
+	if (to >= sim->replicas_count || !sim->nodes[to].up)
+		return false;
+	const struct neobft *r = node_machine(&sim->nodes[to], 0);
+	uint64_t last = to == 0 || (to != 1 && r->me.view == 0) ? 5 : 11;
+	if (h->type == MESSAGE_ORDERED)
+		return max_u64(r->start.seq, 1) + h->seq > last + r->start.number;
+	return h->type == NEOBFT_VIEW_CONFIRM && h->view == 1 && to != 0;
+}
+
+static bool
+first_has_fetched(struct sim *sim)
+{
+	const struct neobft *r = node_machine(&sim->nodes[0], 0);
+	return r->arrived;
+}
+
+static bool
+snapshot_is_12(struct sim *sim)
+{
+	return sim->nodes[0].up && snapshots_whole(sim->nodes[0].replica->archive.snapshots) == 12;
+}
+
+static bool
+snapshot_is_replaced(struct sim *sim)
+{
+	return sim->nodes[0].up && !snapshot_is_12(sim);
+}
+
+static bool
+five_have_settled_8(struct sim *sim)
+{
+	for (uint16_t i = 2; i < 7; i++) {
+		if (scenario_figure(sim, i, "stable") != 8)
+			return false;
+	}
+	return true;
+}
+
+static void
+snapshot_is_bypassed(void)
+{
+	const struct fault cut = {.kind = FAULT_POWER, .from = R(0), .end_ns = MS};
+	const struct fault crash = {
+	    .kind = FAULT_CRASH, .from = R(1) | R(2), .end_ns = FAULT_NEVER / 2};
+	const struct scenario s = {
+	    .id = "bypassed snapshot",
+	    .story = "a replica restarts from a bypassed beginning, and the quorum needs it",
+	    .mode = "neobft",
+	    .faults = 2,
+	    .clients = 24,
+	    .operations = 4000,
+	    .disk = true,
+	    .lost = crash.from,
+	    .answered_ns = 5000 * MS,
+	    .rules =
+		{
+		    {.when = first_has_fetched},
+		    {.after = 1, .when = snapshot_is_12, .act = SCENARIO_FAULT, .fault = cut},
+		    {.after = 2,
+			.when = five_have_settled_8,
+			.lasting = true,
+			.act = SCENARIO_FAULT,
+			.fault = crash},
+		    {.after = 3, .when = snapshot_is_replaced, .act = SCENARIO_FAULT, .fault = cut},
+		    {.from = R(0) | R(1), .after = 1, .until = 3, .act = SCENARIO_DROP},
+		    {.to = R(0) | R(1), .after = 1, .until = 3, .act = SCENARIO_DROP},
+		    {.like = is_lost_while_bypassing, .until = 3, .act = SCENARIO_DROP},
+		},
+	};
+	scenario_tell(&s);
+}
+
 static const struct unit_story stories[] = {
+    STORY(snapshot_is_bypassed),
     STORY(other_state_at_the_same_slot),
     STORY(common_vote_is_kept),
     STORY(fetched_beginning_misses_the_disk),

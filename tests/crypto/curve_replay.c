@@ -110,6 +110,8 @@ main(void)
 	const char *seed = getenv("OSKR_CURVE_SEED");
 	if (!curve_wide_runs())
 		fail("this CPU has no AVX-512 with IFMA and VBMI2; tests/wide.sh emulates one");
+	if (key_tables_base(&curve_wide) == NULL)
+		fail("no memory for the generator's table");
 	random_init(&draw, seed == NULL ? 1 : strtoull(seed, NULL, 10), 0);
 	for (read_all(&b, sizeof(b)); b.kind != BATCH_END; read_all(&b, sizeof(b))) {
 		if (b.kind > BATCH_ORDERS || b.key_count > KEYS_MAX || b.count > 1u << 20 ||

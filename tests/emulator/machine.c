@@ -22,7 +22,7 @@
 #define MEMORY_END    UINT64_C(0x20000000)
 
 /* Below the image: the program, its heap, what it maps, its stack. */
-#define HEAP_END  UINT64_C(0x04000000)
+#define HEAP_END  UINT64_C(0x03000000)
 #define MAPS_END  UINT64_C(0x07000000)
 #define STACK_TOP (IMAGE - 65536)
 

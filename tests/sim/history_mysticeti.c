@@ -302,9 +302,10 @@ static void
 block_give(struct sim *sim, replica_set liars, struct block_name name, uint16_t victim)
 {
 	block_send(sim, name, victim);
-	if (puppets.backers != 0 && block_find(name) != NULL)
-		claim_send(&sim->nodes[set_first(puppets.backers)], name,
-		    header_of(block_find(name))->digest, victim);
+	struct packet *block = block_find(name);
+	if (puppets.backers != 0 && block != NULL)
+		claim_send(&sim->nodes[set_first(puppets.backers)], name, header_of(block)->digest,
+		    victim);
 	if (puppets.style.pushes)
 		twins_push(sim, liars, name, victim);
 }

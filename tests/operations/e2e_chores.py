@@ -160,6 +160,31 @@ def idle_disk_across_epochs(folder):
         c.until("it shrinks", lambda: size_of(c.data(away), "snapshot-*") >> 20 < DATA_MIB / 3)
 
 
+def absence_after_snapshot(folder, mode):
+    """The quorum needs a member that missed a change, and its peers restart from a snapshot."""
+    with started(folder, mode, *ROOMY) as c:
+        door, *_, dead, away = c.members
+        acquainted(c)
+        c.put(away, "before")
+        c.terminate(away)
+        c.change("client", "add", "web")
+        c.put(door, "missed")
+        c.cli(door, "-r", 5000, "incr", "n")  # beyond the reach of any log
+        before = size_of(c.data(door), "snapshot-*")
+        with Connection(c.redis[door], PATIENCE_S) as link:
+            for i in range(2000):
+                link.call("SET", f"large-{i % 200}", os.urandom(50000))
+                time.sleep(0.01)
+                if size_of(c.data(door), "snapshot-*") > before + (6 << 20):
+                    break
+            else:
+                need(False, "no snapshot")
+        time.sleep(2)
+        c.kill(*c.members[:-1])
+        c.start(*(member for member in c.members if member != dead))
+        c.holds(away, "missed")
+
+
 def idle_disk_embedded(folder, mode):
     port, http = free_ports.take(), host(free_ports.take())
     process = Process(["oskr-cluster", "-m", mode, "--data", "data", "--app-memory", 64,
@@ -360,11 +385,11 @@ def until_across_epochs(folder):
 if __name__ == "__main__":
     stories.main([absence, needed_copy, idle_disk, idle_disk_embedded, survivors, long_load, names,
                   chain_draft, entered_view, damaged_loser, expiry_events, until_across_epochs,
-                  idle_disk_across_epochs],
+                  idle_disk_across_epochs, absence_after_snapshot],
                  cases=["absence,raft,frozen", "absence,vr,stopped,12", "needed_copy",
                         "idle_disk,vr,del,restart", "idle_disk,unreplicated,expire",
                         "idle_disk,raft,expire,heartbeats", "entered_view", "entered_view,minbft",
                         "entered_view,neobft", "entered_view,zyzzyva",
                         "damaged_loser", "expiry_events", "until_across_epochs",
-                        "idle_disk_across_epochs",
+                        "idle_disk_across_epochs", "absence_after_snapshot,nopaxos",
                         "idle_disk_embedded,raft", "long_load", "names", "chain_draft"])

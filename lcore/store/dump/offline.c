@@ -310,6 +310,14 @@ part_execute(struct finding *f)
 	f->accepted = o.part.position;
 	f->view = replay_view(&o.replica);
 	f->cut = true;
+	/* NeoBFT may have bypassed the snapshot, unless it has led to a stable checkpoint. */
+	const struct protocol *protocol = o.plan.program.protocol;
+	const struct shard *s = o.replica.shard;
+	if (protocol->sequencer != NULL && protocol->fault_model == TOLERATES_BYZANTINE &&
+	    f->snapshot != 0 && o.replica.stable <= f->snapshot &&
+	    replay_cut_is_unchecked(s->config.machine, s->machines[0], o.excluded))
+		(void)snprintf(f->damage, sizeof(f->damage),
+		    "--until ends it before a later view confirms it, so earlier ones may be, too");
 }
 
 static bool

@@ -25,6 +25,16 @@ bool replay_journal(
 uint64_t replay_tail(
     struct replica *r, const struct protocol *protocol, uint64_t *gaps, char *damage);
 
+/* Does a replay of one instance that ends before `seq` miss a check of replay_tail()? */
+static inline bool
+replay_cut_is_unchecked(const struct machine *machine, const void *self, uint64_t seq)
+{
+	struct delivery d = {.seq = seq};
+	while (machine->accepted(self, &d) && !d.checkpoint)
+		d = (struct delivery){.seq = ++seq};
+	return d.checkpoint || d.diverged;
+}
+
 /* The view by which the replica's log ranks. */
 uint64_t replay_view(const struct replica *r);
 

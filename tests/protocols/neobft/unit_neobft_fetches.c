@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Replica 0 of four fetches beginnings, step by step. The test is its engine and its peers. */
+#include "lcore/store/dump/replay.h"
 #include "protocols/neobft/replica.h"
 #include "tests/support/unit.h"
 
@@ -267,7 +268,28 @@ bypassed_snapshot_is_not_continued(void)
 	CU_ASSERT_EQUAL(rig.r->delivered, 12);
 }
 
+/* With --until 12. Only the digest of view 4's beginning tells whether the snapshot is right. */
+static void
+cut_below_a_beginning_is_unchecked(void)
+{
+	const struct message_header probe = {.size = sizeof(probe), .proof = PROOF_NONE};
+	for (uint64_t seq = 14; seq <= 15; seq++) {
+		const struct begun_head head = {.start = {.rank = 5, .seq = seq}};
+		life_start(0, 0);
+		proof_show(2, 12);
+		state_move(12);
+		record_add(MESSAGE_ORDERED, 13, &probe, sizeof(probe));
+		life_start(12, rig.records_count);
+		CU_ASSERT_FALSE(replay_cut_is_unchecked(&neobft_replica, rig.r, 13));
+		record_add(NEOBFT_VIEW_BEGUN, seq, &head, sizeof(head));
+		rig.journal[rig.records_count - 1].header.view = 4;
+		life_start(12, rig.records_count);
+		CU_ASSERT(replay_cut_is_unchecked(&neobft_replica, rig.r, 13));
+	}
+}
+
 static const struct unit_story stories[] = {
+    {"a cut below a beginning is unchecked", cut_below_a_beginning_is_unchecked},
     {"a bypassed snapshot hides no checkpoint", bypassed_snapshot_hides_no_checkpoint},
     {"a bypassed snapshot is not continued", bypassed_snapshot_is_not_continued},
     {"a new member gives up the opening state", new_member_gives_up_the_opening},

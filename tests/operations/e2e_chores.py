@@ -142,13 +142,25 @@ def idle_disk(folder, mode, how="flush", then=""):
         space_returns(c.redis[door], c.address(door), [*map(c.data, c.members)], how, restart)
 
 
+def snapshots_written(data):
+    """Bytes in the snapshot files, without the space that is only reserved."""
+    size = 0
+    for path in data.rglob("snapshot-*"):
+        with path.open("rb") as file:
+            while (chunk := file.read(1 << 20)).strip(bytes(1)):
+                size += len(chunk)
+    return size
+
+
 def idle_disk_across_epochs(folder):
     """A change takes no space back, and a member that missed it and the deletion shrinks too."""
     with started(folder, "raft", *ROOMY) as c:
         door, _, away = c.members
         with Connection(c.redis[door], PATIENCE_S) as link:
             fill(link)
-        c.until("its snapshot", lambda: size_of(c.data(away), "snapshot-*") >> 20 >= DATA_MIB)
+        # A first, small snapshot would not be worth freeing.
+        c.until("its snapshot", lambda: c.cli(door, "-r", 100, "incr", "n") and
+                snapshots_written(c.data(away)) >> 20 >= DATA_MIB / 2)
         c.terminate(away)
         space_returns(c.redis[door], c.address(door), [c.data(door)], "flush")
         before = size_of(c.data(door), "journal-*") >> 20

@@ -123,6 +123,8 @@ replica_opening_look(struct replica *r, const struct replica_config *config)
 	if (executor->epoch->number == r->opening.epoch || !RULE(ENGINE_OPENING_ASSUMED)) {
 		state_hold(&executor->state, 0, true);
 		r->transfer.stable = executor_position(executor); /* only those get a snapshot */
+		if (protocol->sequencers_count > 0) /* or a beginning that NeoBFT may bypass */
+			r->revocable = r->transfer.stable;
 		return;
 	}
 	if (r->archive.state_lost)

@@ -37,7 +37,7 @@ parties_open(void)
 static void
 request_serve(const struct peer_frame *frame, uint32_t session)
 {
-	const struct peer_view view = {&executor, &options, executor_position(&executor)};
+	const struct peer_view view = {&executor, &options, executor_position(&executor), 0};
 	peer_lender_ask(&lender, session, frame, view.final * LENDER_TENURE_MS / 4);
 	while (peer_lender_poll(&lender, &view) > 0)
 		continue;

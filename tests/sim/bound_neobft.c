@@ -200,6 +200,35 @@ supply_judge(struct sim_node *node, const struct neobft *r)
 				   .most_ns = 16 * sim->options.view_timeout_ns});
 }
 
+/*
+ * A snapshot may be of a beginning that a later view bypasses. So it is not final, which backups
+ * and audits rely on, and it stops counting as stable when such a view is adopted.
+ */
+static void
+snapshot_judge(struct sim_node *node, const struct neobft *r, bool opened)
+{
+	struct sim *sim = node->sim;
+	struct oracle *o = &sim->oracle;
+	uint64_t proven = promise_raise(o, about(0, ABOUT_PROVEN, 1, 0), r->proven.seq);
+	uint64_t *rank = votes_word(&o->votes, about(0, ABOUT_VIEW, node->index, UINT64_MAX));
+	bool adopts = !opened && r->start.rank > *rank;
+	*rank = r->start.rank;
+	if (replica_final(node->replica) > proven)
+		sim_fail(sim, "finality: replica %u takes %" PRIu64 " for final without a proof",
+		    node->index, replica_final(node->replica));
+	if (adopts && r->stable > max_u64(r->start.seq, r->proven.seq))
+		sim_fail(sim,
+		    "finality: replica %u still takes the bypassed %" PRIu64 " for stable",
+		    node->index, r->stable);
+	const struct snapshots *snapshots = node->replica->archive.snapshots;
+	uint64_t saved = snapshots != NULL ? snapshots_whole(snapshots) : 0;
+	uint64_t latest = *votes_word(&o->votes, about(0, ABOUT_BEGUN, 0, 0));
+	uint64_t begun = *votes_word(&o->votes, about(0, ABOUT_BEGUN, 0, latest));
+	novelty_gauge("unproven slots in a snapshot", saved - min_u64(saved, proven), 0);
+	novelty_gauge("bypassed slots in a snapshot",
+	    latest > r->start.rank ? saved - min_u64(saved, begun) : 0, 0);
+}
+
 /* Adopting a beginning discards the log, so whoever does it first must have the state. */
 void
 state_neobft(struct sim_node *node, uint16_t instance, bool opened)
@@ -213,6 +242,8 @@ state_neobft(struct sim_node *node, uint16_t instance, bool opened)
 		debt_judge(node, r);
 		supply_judge(node, r);
 	}
+	if (node->sim->report->faults[FAULT_CORRUPT] == 0)
+		snapshot_judge(node, r, opened);
 	uint32_t unstable = 0;
 	for (uint32_t i = 0; i < NEOBFT_UNSTABLE_MAX; i++)
 		unstable += r->recent[i] > r->stable;

@@ -218,6 +218,17 @@ watch(struct peer_lender *l, uint32_t session, const struct state *state)
 	l->watching &= ~(1u << session);
 }
 
+/*
+ * A backup, which has a barrier, must not contain what is later revoked. A member only saves its
+ * protocol a part of a transfer, and the quorum may need it before anything else becomes final.
+ */
+static uint64_t
+offered_max(const struct peer_view *view, const struct peer_search *search)
+{
+	bool member = search->barrier.timestamp == 0;
+	return member && view->stable > view->final ? view->stable : view->final;
+}
+
 /* The session's checkpoint in this round, which may not be final yet; or NULL. */
 static const struct undo_mark *
 search_choose(struct peer_lender *l, uint32_t session, const struct peer_view *view)
@@ -237,7 +248,7 @@ search_choose(struct peer_lender *l, uint32_t session, const struct peer_view *v
 		l->watching |= 1u << session;
 		return NULL;
 	}
-	mark = checkpoint_newest(state, view->final);
+	mark = checkpoint_newest(state, offered_max(view, &h->search));
 	if (mark == NULL || !checkpoint_includes(view->executor, mark->seq, &h->search.barrier))
 		return NULL;
 	hold_take(l, h, mark->root32, job->now_ms);
@@ -253,7 +264,7 @@ search_answer(struct peer_lender *l, uint32_t session, const struct peer_view *v
 		return;
 	job->offer.executed = executor_position(view->executor);
 	const struct undo_mark *mark = search_choose(l, session, view);
-	if (mark == NULL || mark->seq > view->final ||
+	if (mark == NULL || mark->seq > offered_max(view, &job->search) ||
 	    !checkpoint_includes(view->executor, mark->seq, &job->search.barrier))
 		return;
 	job->offer.checkpoint.position = mark->seq;

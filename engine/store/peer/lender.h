@@ -17,7 +17,8 @@ struct peer_lender;
 struct peer_view {
 	struct executor *executor; /* with history; NULL: there is no state at present */
 	const struct executor_options *options; /* that it was opened with */
-	uint64_t final; /* checkpoints up to this position are irrevocable */
+	uint64_t final;	 /* checkpoints up to this position are irrevocable */
+	uint64_t stable; /* if above `final`: agreed, but a later view may bypass it */
 };
 
 /* Whether a poll may have anything to do; cheap. The service calls `wake` for new requests. */

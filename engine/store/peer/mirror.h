@@ -53,7 +53,7 @@ struct mirror *mirror_open(const struct mirror_config *config, char error[PEER_E
 /* Ends the holds. An unfinished fetch leaves the state in transfer. NULL is fine. */
 void mirror_close(struct mirror *m);
 
-/* Begins to look for a recent final checkpoint that includes `barrier`, which may be NULL. */
+/* Begins to look for a recent final checkpoint that includes `barrier`. NULL: any stable one. */
 void mirror_search(struct mirror *m, const struct peer_barrier *barrier);
 
 /*

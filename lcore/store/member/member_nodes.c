@@ -181,7 +181,7 @@ orders_poll(void *self, uint64_t now_ns)
 		return 0;
 	differs |= m->stage->replica.process.roster.auditor.mutes;
 	const struct peer_view view = {differs ? NULL : &m->replica->executor,
-	    &m->stage->plan.executor, replica_final(m->replica)};
+	    &m->stage->plan.executor, replica_final(m->replica), m->replica->transfer.stable};
 	return peer_lender_poll(lender, &view);
 }
 

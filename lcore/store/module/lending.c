@@ -128,7 +128,8 @@ static uint32_t
 lender_poll(struct node *node)
 {
 	struct replica *r = node->replica;
-	const struct peer_view view = {&r->executor, node->executor_options, replica_final(r)};
+	const struct peer_view view = {
+	    &r->executor, node->executor_options, replica_final(r), r->transfer.stable};
 	return peer_lender_due(node->lender) ? peer_lender_poll(node->lender, &view) : 0;
 }
 

@@ -22,6 +22,7 @@ struct member {
 	struct peer_address address;
 	struct executor executor;
 	uint64_t final;
+	uint64_t stable;
 	bool deaf; /* nobody polls its lender */
 };
 
@@ -152,7 +153,7 @@ static void
 members_poll(void)
 {
 	for (struct member *m = members; m < members + MEMBERS; m++) {
-		const struct peer_view view = {&m->executor, &options, m->final};
+		const struct peer_view view = {&m->executor, &options, m->final, m->stable};
 		while (!m->deaf && peer_lender_poll(peer_service_lender(m->service), &view) > 0)
 			continue;
 	}
@@ -375,6 +376,25 @@ only_a_final_checkpoint_with_enough_vouchers_and_the_barrier_is_found(void)
 	members_close();
 }
 
+static void
+a_revocable_checkpoint_is_lent_to_members_only(void)
+{
+	members_open(0);
+	for (struct member *m = members; m < members + MEMBERS; m++) {
+		session_record(&m->executor.session, 9, 77, NULL, 0);
+		member_advance(m, 1);
+		m->stable = m->final;
+		m->final = 0;
+	}
+	struct mirror *m = mirror_of(READER, MEMBERS, 2);
+	CU_ASSERT_EQUAL(search(m, NULL).position, 1);
+	mirror_search(m, &(struct peer_barrier){.timestamp = 77, .slot = 9});
+	for (uint32_t i = 0; i < 100; i++)
+		CU_ASSERT_EQUAL_FATAL(step(m).phase, MIRROR_SEARCHING);
+	mirror_close(m);
+	members_close();
+}
+
 /* No two of them ever have the same newest checkpoint, nor have had by the time of an answer. */
 static void
 busy_replicas_come_to_agree(void)
@@ -425,7 +445,7 @@ holds_are_bounded(void)
 		member_advance(m, 1);
 		peer_lender_ask(&lender, i, &frame, i <= STATE_LENT_MAX ? i : LENDER_TENURE_MS);
 		(void)peer_lender_poll(
-		    &lender, &(struct peer_view){&m->executor, &options, m->final});
+		    &lender, &(struct peer_view){&m->executor, &options, m->final, 0});
 		CU_ASSERT_EQUAL(state_root(&m->executor.state, 1, root32), true);
 	}
 	member_advance(m, 1);
@@ -447,6 +467,8 @@ static const struct unit_story stories[] = {
     {"liars and silent sources are passed over", liars_and_silent_sources_are_passed_over},
     {"only a final checkpoint with enough vouchers and the barrier is found",
 	only_a_final_checkpoint_with_enough_vouchers_and_the_barrier_is_found},
+    {"a revocable checkpoint is lent to members only",
+	a_revocable_checkpoint_is_lent_to_members_only},
     {"busy replicas come to agree", busy_replicas_come_to_agree},
     {"only admitted keys read the state", only_admitted_keys_read_the_state},
     {"holds are bounded", holds_are_bounded},

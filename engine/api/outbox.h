@@ -87,6 +87,7 @@ struct delivery {
 	bool diverged;	    /* TRANSFER: see outbox_diverged() */
 	bool at_least;	    /* TRANSFER: a sibling's transfer to a later state goes on instead */
 	bool forward;	    /* TRANSFER: the newest checkpoint here stands in for any older one */
+	bool reached;	    /* accepted(): the running replica has checked where this log leads */
 	uint64_t timestamp; /* RECALL, READ */
 	uint64_t seq;	    /* BATCH: instance-local, gapless, from 1; STABLE, ROLLBACK, TRANSFER */
 	const uint8_t *batch;  /* BATCH: batch_size bytes in the log, aligned to 8, kept until

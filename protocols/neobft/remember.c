@@ -447,10 +447,27 @@ neobft_remember_resume(struct neobft *r, struct outbox *out)
 		neobft_sync_catch_up(r, out);
 }
 
+/* Has it voted in the log's view, with a state that came from `settled` by this log alone? */
+static bool
+start_was_reached(const struct neobft *r)
+{
+	const struct vote *base = &r->settled;
+	if (r->stranded || neobft_awaits_state(r) || (base->rank == 0 && base->seq != 0) ||
+	    r->installed.rank > base->rank ||
+	    (r->installed.rank == base->rank && r->installed.seq > base->seq))
+		return false;
+	for (uint32_t i = 0; i < NEOBFT_VOTES_KEPT; i++) {
+		if (r->peers[r->me.config.self].votes[i].rank == r->start.rank)
+			return true;
+	}
+	return false;
+}
+
 bool
 neobft_remember_accepted(const void *self, struct delivery *d)
 {
 	const struct neobft *r = self;
+	d->reached = start_was_reached(r);
 	/* Until a view has a stable checkpoint, replay ends among the entries of earlier ones. */
 	d->diverged = r->stranded || (d->seq <= r->start.seq && !is_kept(r, d->seq)) ||
 		      (r->nonce == 0 && (neobft_awaits_state(r) || snapshot_is_foreign(r)));

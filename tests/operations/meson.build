@@ -6,6 +6,10 @@ foreach name : ['audit'] + (once ? ['directories', 'disputes', 'evidence', 'recl
     c_args: march_args), timeout: 600, suite: name == 'audit' ? [] : 'long')
 endforeach
 
+test('until', executable('unit_until', 'unit_until.c', '../../lcore/store/dump/offline_plan.c',
+  '../../lcore/store/dump/replay.c', c_args: march_args,
+  kwargs: lcore_test + {'link_with': lcore_test['link_with'] + [lib_dump, lib_client]}))
+
 if once
   offline = shared_module('offline', 'offline.c', name_prefix: '')
   elsewhere = shared_module('elsewhere', 'elsewhere.c', name_prefix: '')

@@ -310,14 +310,15 @@ part_execute(struct finding *f)
 	f->accepted = o.part.position;
 	f->view = replay_view(&o.replica);
 	f->cut = true;
-	/* NeoBFT may have bypassed the snapshot, unless it has led to a stable checkpoint. */
+	/* NeoBFT may adopt a view that has revoked its snapshot or its entries. */
 	const struct protocol *protocol = o.plan.program.protocol;
 	const struct shard *s = o.replica.shard;
 	if (protocol->sequencer != NULL && protocol->fault_model == TOLERATES_BYZANTINE &&
-	    f->snapshot != 0 && o.replica.stable <= f->snapshot &&
-	    replay_cut_is_unchecked(s->config.machine, s->machines[0], o.excluded))
+	    replay_cut_is_unchecked(s->config.machine, s->machines[0], o.excluded)) {
+		f->view = 0;
 		(void)snprintf(f->damage, sizeof(f->damage),
 		    "--until ends it before a later view confirms it, so earlier ones may be, too");
+	}
 }
 
 static bool
@@ -351,6 +352,10 @@ state_rebuild(struct finding *f)
 		f->view = replay_view(&o.replica);
 		f->operations =
 		    replay_tail(&o.replica, o.plan.program.protocol, f->gaps, f->damage);
+		/* Logs that are cut rank by an earlier view, and this one must not overrule them.
+		 */
+		if (o.excluded != 0 && f->damage[0] != '\0')
+			f->view = 0;
 	}
 	f->accepted = executor_position(e);
 	return f->accepted > 0 || e->epoch->number > 0 || f->damage[0] == '\0' ||

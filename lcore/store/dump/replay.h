@@ -32,7 +32,7 @@ replay_cut_is_unchecked(const struct machine *machine, const void *self, uint64_
 	struct delivery d = {.seq = seq};
 	while (machine->accepted(self, &d) && !d.checkpoint)
 		d = (struct delivery){.seq = ++seq};
-	return d.checkpoint || d.diverged;
+	return (d.checkpoint || d.diverged) && !d.reached;
 }
 
 /* The view by which the replica's log ranks. */

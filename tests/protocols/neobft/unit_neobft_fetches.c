@@ -288,7 +288,30 @@ cut_below_a_beginning_is_unchecked(void)
 	}
 }
 
+/* It has voted for view 4's beginning, which it has either built or fetched. */
+static void
+cut_below_a_built_beginning_is_checked(void)
+{
+	const struct message_header probe = {.size = sizeof(probe), .proof = PROOF_NONE};
+	const struct begun_head head = {.start = {.rank = 5, .seq = 14}};
+	for (int fetched = 0; fetched <= 1; fetched++) {
+		struct memory stand = {.active = 1, .votes = {{.rank = 5, .seq = 14}}};
+		stand.installed = fetched ? stand.votes[0] : (struct vote){.rank = 3, .seq = 12};
+		life_start(0, 0);
+		proof_show(2, 12);
+		state_move(12);
+		record_add(MESSAGE_ORDERED, 13, &probe, sizeof(probe));
+		record_add(NEOBFT_VIEW_BEGUN, 14, &head, sizeof(head));
+		rig.journal[rig.records_count - 1].header.view = 4;
+		record_add(NEOBFT_STATUS, 12, &stand, sizeof(stand));
+		rig.journal[rig.records_count - 1].header.view = 4;
+		life_start(12, rig.records_count);
+		CU_ASSERT_EQUAL(replay_cut_is_unchecked(&neobft_replica, rig.r, 13), fetched);
+	}
+}
+
 static const struct unit_story stories[] = {
+    {"a cut below a built beginning is checked", cut_below_a_built_beginning_is_checked},
     {"a cut below a beginning is unchecked", cut_below_a_beginning_is_unchecked},
     {"a bypassed snapshot hides no checkpoint", bypassed_snapshot_hides_no_checkpoint},
     {"a bypassed snapshot is not continued", bypassed_snapshot_is_not_continued},

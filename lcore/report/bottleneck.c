@@ -48,19 +48,34 @@ struct signs {
 	double delays;
 };
 
+/* Bytes of requests in the one frame that a sequencer's batch may take. */
+static uint32_t
+frame_room(const struct options *o, const struct plan *plan)
+{
+	uint8_t proof = plan->protocol.sequencer_proof;
+	uint8_t longest = proof == PROOF_MERKLE ? PROOF_MERKLE + MERKLE_DEPTH_MAX : proof;
+	uint32_t taken = o->mode->sequencer_keyed
+			     ? proof_size(longest, plan->protocol.replicas_count)
+			     : BATCH_TIME_SIZE;
+	taken += (uint32_t)sizeof(struct message_header);
+	return plan->envelope_size - min_u32(plan->envelope_size, taken);
+}
+
 uint32_t
-bottleneck_batch_max(const struct plan *plan)
+bottleneck_batch_max(const struct options *options, const struct plan *plan)
 {
 	const struct protocol_config *p = &plan->protocol;
-	uint32_t fit = (p->batch_size_max - BATCH_TIME_SIZE) / batch_padded(p->request_size_max);
-	return min_u32(fit, p->batch_count_max);
+	uint32_t room = p->batch_size_max - BATCH_TIME_SIZE;
+	if (p->sequencers_count > 0)
+		room = min_u32(room, frame_room(options, plan));
+	return min_u32(max_u32(room / batch_padded(p->request_size_max), 1), p->batch_count_max);
 }
 
 static struct pipeline
 pipeline_of(const struct options *o, const struct plan *plan)
 {
 	struct pipeline p = {
-	    .batch_max = bottleneck_batch_max(plan),
+	    .batch_max = bottleneck_batch_max(o, plan),
 	    .request_size = batch_padded(plan->protocol.request_size_max),
 	    .limit = "the window of full batches",
 	    .remedy = "raise --batch or --window",

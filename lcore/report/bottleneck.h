@@ -18,7 +18,7 @@ struct bottleneck {
 struct bottleneck bottleneck_find(const struct fields *f);
 
 /* The largest requests that one batch can hold. */
-uint32_t bottleneck_batch_max(const struct plan *plan);
+uint32_t bottleneck_batch_max(const struct options *options, const struct plan *plan);
 
 /* A new object with what the rules need to know of a replica's configuration. */
 json_t *bottleneck_pipeline(const struct options *o, const struct plan *plan);

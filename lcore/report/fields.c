@@ -259,7 +259,7 @@ bottleneck_write(const struct fields *f, json_t *object)
 		"{ssss?ss}", "kind", b.kind, "node", b.node != NULL ? name : NULL, "text", b.text));
 	json_object_set_new(object, "strain", strain);
 	json_object_set_new(object, "pipeline", bottleneck_pipeline(f->options, f->plan));
-	set_number(object, "batch_effective_max", bottleneck_batch_max(f->plan));
+	set_number(object, "batch_effective_max", bottleneck_batch_max(f->options, f->plan));
 }
 
 static void

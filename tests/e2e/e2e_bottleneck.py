@@ -99,6 +99,16 @@ def a_batch_holds_a_mebibyte(rig: Rig) -> None:
     assert result["batch_effective_max"] == 10 and "1 MiB" in result["warnings"]["limit"], result
 
 
+def a_sequencers_batch_holds_a_frame(rig: Rig) -> None:
+    """The stated size is the one that a saturated sequencer comes close to."""
+    for mode in ("nopaxos", "neobft", "neobft --sequencer-auth batch"):
+        for size in (8, 512):
+            result = rig.result(f"-m {mode} --stamp-batch 64 -t 400 -w echo:{size}/8",
+                                costs(execute=20000), "regions a\nrtt a a 1ms\n")
+            done, most = result["strain"]["r0"], result["batch_effective_max"]
+            assert 0.7 * most < done["requests"] / done["batches"] <= most, (mode, size, most, done)
+
+
 def no_setting_of_ours_is_a_cliff(rig: Rig) -> None:
     """Each pair differs in nothing that its paper would notice."""
     far = (ROOT / "perf/experiments/us4.txt").read_text(encoding="utf-8")
@@ -178,5 +188,5 @@ def real_runs(rig: Rig) -> None:
 if __name__ == "__main__":
     stories.main([cpus, links, load, limits, a_batch_holds_a_mebibyte, views_fail_without_a_fault,
                   full_lanes, no_setting_of_ours_is_a_cliff, a_dead_replier_costs_nothing,
-                  lost_frames_wait_for_no_timer, real_runs],
+                  lost_frames_wait_for_no_timer, a_sequencers_batch_holds_a_frame, real_runs],
                  setting=lambda folder: Rig(build(), folder))

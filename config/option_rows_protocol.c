@@ -385,8 +385,8 @@ const struct option_row option_rows_protocol[OPTION_COUNT] = {
 	    .name = "auth",
 	    .argument = "HOW",
 	    .shown = "by --profile; sign for mac above 64 replicas",
-	    .help = "how replicas authenticate to each other; none is for modes without liars, "
-		    "and usual there",
+	    .help = "how replicas authenticate to each other; only crash-fault modes accept "
+		    "none, their default",
 	    CHOICE(auth),
 	    .programs = NODES,
 	    .group = GROUP_AUTH,

@@ -3,10 +3,10 @@
 #include "engine/node/replica.h"
 #include "tests/support/unit.h"
 
-#define state_history_clear(...) ((void)0)
+#define state_history_clear(...)      ((void)0)
 #define state_modify(state, at, size) ((void)(state), (void)(at))
-#define executor_begin(...) ((void)0)
-#define executor_next(...) 0
+#define executor_begin(...)	      ((void)0)
+#define executor_next(...)	      0
 #include "lcore/store/dump/offline.c" /* NOLINT(bugprone-suspicious-include) */
 #include "protocols/registry.h"
 

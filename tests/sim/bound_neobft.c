@@ -222,11 +222,7 @@ snapshot_judge(struct sim_node *node, const struct neobft *r, bool opened)
 		    node->index, r->stable);
 	const struct snapshots *snapshots = node->replica->archive.snapshots;
 	uint64_t saved = snapshots != NULL ? snapshots_whole(snapshots) : 0;
-	uint64_t latest = *votes_word(&o->votes, about(0, ABOUT_BEGUN, 0, 0));
-	uint64_t begun = *votes_word(&o->votes, about(0, ABOUT_BEGUN, 0, latest));
 	novelty_gauge("unproven slots in a snapshot", saved - min_u64(saved, proven), 0);
-	novelty_gauge("bypassed slots in a snapshot",
-	    latest > r->start.rank ? saved - min_u64(saved, begun) : 0, 0);
 }
 
 /* Adopting a beginning discards the log, so whoever does it first must have the state. */

@@ -771,6 +771,8 @@ long_ending_draw(struct drawer *d)
 		search_disks_ending(d);
 	else if (d->model->durable && chance(d, d->liars != 0 ? 10 : 2))
 		search_setback_ending(d);
+	else if (d->model->faults > 1 && !d->model->rotates && chance(d, 25))
+		search_orphan_ending(d);
 	else if (chance(d, 15))
 		search_idle_ending(d);
 	else

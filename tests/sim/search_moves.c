@@ -185,6 +185,39 @@ search_setback_ending(struct drawer *d)
 }
 
 void
+search_orphan_ending(struct drawer *d)
+{
+	const struct fault_model *m = d->model;
+	uint32_t votes = sim_type_mask(d->sim->config->protocol.known->vote_type);
+	uint32_t entries = m->sequencers_count > 0 ? FAULT_ORDERED : sim_normal_case(d->sim);
+	replica_set ahead = one_of(d, d->replicas);
+	replica_set orphan = one_of(d, d->replicas & ~ahead & ~d->liars);
+	replica_set others = d->replicas & ~ahead & ~orphan;
+	earlier_faults_end(d);
+	wait_for(d, CUE_LOADED);
+	step_now(d, 7);
+	unheard_add(d, orphan, entries);
+	unheard_add(d, d->replicas & ~orphan, votes);
+	step_now(d, 2);
+	unheard_add(d, others, entries);
+	add(d, (struct fault){.kind = FAULT_LOAD, .amount = d->sim->options.clients});
+	wait_for(d, CUE_LEFT);
+	add(d, (struct fault){.kind = FAULT_LEADER, .from = ahead, .to = ahead});
+	wait_ns(d, 0);
+	wait_for(d, CUE_FETCHED);
+	step_now(d, 5);
+	add(d, (struct fault){.kind = FAULT_PARTITION, .from = ahead | orphan, .to = others});
+	wait_ns(d, d->timeout_ns / 2);
+	wait_for(d, CUE_TIME);
+	if (chance(d, 70))
+		add(d, (struct fault){.kind = off_kind(d), .from = orphan, .end_ns = m->delay_ns});
+	wait_for(d, CUE_ANSWERED);
+	wait_for(d, chance(d, 50) ? CUE_STABLE : CUE_TIME);
+	lasting_add(d, (struct fault){.kind = FAULT_CRASH, .from = ahead});
+	lasting_add(d, (struct fault){.kind = FAULT_CRASH, .from = one_of(d, others)});
+}
+
+void
 search_disks_ending(struct drawer *d)
 {
 	uint64_t write_ns = PICK(&d->random, 2, 4, 8, 8) * d->timeout_ns;

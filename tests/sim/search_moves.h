@@ -59,6 +59,8 @@ void search_clock_move(struct drawer *d);
 void search_idle_ending(struct drawer *d);
 /* A laggard catches up faster than its disk, and loses power. Liars repeat what it claimed. */
 void search_setback_ending(struct drawer *d);
+/* Only a laggard learns that a view has begun on the longest log. The next view bypasses both. */
+void search_orphan_ending(struct drawer *d);
 /* Writes take several timeouts. Then the disks recover, backups restart, and the leader fails. */
 void search_disks_ending(struct drawer *d);
 /* A clock is off by seconds, and another replica is away for longer than that. */

@@ -18,11 +18,11 @@
 enum { MEMBERS = 4, READER = MEMBERS, STRANGER, KEYS, PAGES = 1500, PATIENCE_MS = 60000 };
 
 struct member {
-	struct peer_service *service;
-	struct peer_address address;
 	struct executor executor;
+	struct peer_service *service;
 	uint64_t final;
 	uint64_t stable;
+	struct peer_address address;
 	bool deaf; /* nobody polls its lender */
 };
 

@@ -54,11 +54,11 @@ storage:
   # Empty selects the cluster's default class.
   className: ""
 
-# For a store of 256 MiB. Under load, a member may use six times the store's capacity plus 1 GiB.
+# For a store of 256 MiB. If clients rewrite all of it, allow six times the capacity plus 1 GiB.
 resources:
   requests:
     cpu: "1"
-    memory: 2560Mi
+    memory: 2Gi
 
 # No two members run on nodes with the same value of this label. Empty lets them share a node.
 topologyKey: kubernetes.io/hostname

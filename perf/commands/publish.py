@@ -81,7 +81,7 @@ def machine_text(plan: lineup.Plan) -> str:
         f"{' (a virtual machine)' * facts['virtual']} with {facts['cores']} cores, "
         f"{facts['system']} and DPDK {facts['dpdk']}; {facts['build_type']} build of "
         f"{facts['source']}. Tables show medians of {options.repeats} interleaved runs of "
-        f"{options.seconds:g} s; those with one client, late frames or ratios, of "
+        f"{options.seconds:g} s; those with one client or ratios, of "
         f"{min(options.repeats, FEW_REPEATS)}."
         + f" Other programs disturbed {disturbed} runs." * (disturbed > 0)
         + f" {failed} runs failed and are left out." * (failed > 0))
@@ -154,7 +154,7 @@ def main(arguments: list[str]) -> int:
     shared = {**vars(options), "clients": 64, "repeats": few}
     late = cli.Options(**{**vars(disorder.options_parse(["--embedded"])), **shared})
     points = disorder.points_of(lineup.Plan(late))
-    turns.take(points.values(), few)
+    turns.take(points.values(), options.repeats)
     ratios = ratio.ratios_make(ratio.measure(cli.Options(**shared)))
 
     output.write_json(options.out / "results.json", output.record(

@@ -62,6 +62,9 @@ def batching(result: Result) -> str | None:
     size = result.get("stamp_batch", 1) if result.get("sequencers") else result.get("batch")
     if size is None or is_client(result):
         return None
+    # batch_effective_max counts the largest requests, of which a frame may hold only one.
+    if size > 1 and result.get("sequencers") and result.get("workload") not in ("null", "echo"):
+        return f"batches of up to {size} within one frame"
     size = min(size, result.get("batch_effective_max") or size)
     if size == 1:
         return "no batching"

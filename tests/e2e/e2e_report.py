@@ -63,6 +63,8 @@ def any_option_is_a_term(_):
     need(found == [(mark, "2", True) for mark in marks], found)
     need(all(row["bottleneck"] and row["bottleneck"] in read("tables.tex").replace("\\", "")
              for row in rows("sweep.csv")), "a point has no bottleneck")
+    mixed = {"sequencers": 1, "stamp_batch": 64, "batch_effective_max": 1, "workload": "store"}
+    need(terms.batching(mixed) == "batches of up to 64 within one frame", "mixed request sizes")
     need(terms.batching({"batch": 4096, "batch_effective_max": 1650, "adaptive": True})
          == "batches of up to 1650", "a batch cannot be that large")
 

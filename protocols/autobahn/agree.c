@@ -109,11 +109,12 @@ void
 autobahn_propose(struct autobahn *r, struct instance *in)
 {
 	if (!in->mandate.bound) {
-		/* A liar could otherwise keep all tips in proposals for ever later slots. */
-		autobahn_marks_renew(r, in->slot);
+		/* Tips under way are repeated: a liar may have shown them only to this leader. */
+		if (RULE(AUTOBAHN_OMITS_TIPS))
+			lanes_requeue(&r->lanes);
 		in->draft.size = lanes_measure(&r->lanes, is_optimistic(r, in));
 		lanes_write(&r->lanes, is_optimistic(r, in), in->draft.bytes);
-		autobahn_marks_renew(r, UINT64_MAX);
+		autobahn_marks_renew(r);
 		lanes_mark(&r->lanes, cut_in(&in->draft));
 	}
 	in->draft.slot = in->slot;

@@ -66,6 +66,7 @@ enum autobahn_mutant {
 	AUTOBAHN_TIE_TO_VOTES,	 /* f + 1 votes beat a QC of their view */
 	AUTOBAHN_FAST_SHORT,	 /* n - 1 votes commit */
 	AUTOBAHN_VOTES_LATE,	 /* a replica votes in a view that it has given up */
+	AUTOBAHN_OMITS_TIPS,	 /* a leader leaves out the tips that other open slots propose */
 	AUTOBAHN_VOTES_BLINDLY,	 /* tips need not be available */
 	AUTOBAHN_VOTE_FORGOTTEN, /* votes do not outlast a power cut */
 	AUTOBAHN_AMNESIA,	 /* a replica without memory votes at once */

@@ -9,6 +9,7 @@ static const struct protocol_rule rules[] = {
     MUTANT(AUTOBAHN_TIE_TO_VOTES, "--search"),
     MUTANT(AUTOBAHN_FAST_SHORT, "--search"),
     MUTANT(AUTOBAHN_VOTES_LATE, "--search"),
+    MUTANT(AUTOBAHN_OMITS_TIPS, "--search"),
     MUTANT(AUTOBAHN_VOTES_BLINDLY, "--search"),
     MUTANT(AUTOBAHN_VOTE_FORGOTTEN, "--search"),
     MUTANT(AUTOBAHN_AMNESIA, "--search"),

@@ -246,8 +246,8 @@ void autobahn_on_new_view(struct autobahn *r, const struct message *m);
 /* slots.c */
 /* Advances `committed`, and opens the slots after it. */
 void autobahn_slots_open(struct autobahn *r);
-/* Counts as under way only the tips that slots below `end` propose in their current views. */
-void autobahn_marks_renew(struct autobahn *r, uint64_t end);
+/* Counts as under way only the tips that open slots propose in their current views. */
+void autobahn_marks_renew(struct autobahn *r);
 /* After a step: starts timers, and votes. */
 void autobahn_slots_plan(struct autobahn *r);
 uint64_t autobahn_slots_deadline(const struct autobahn *r);

@@ -36,11 +36,11 @@ instance_open(const struct autobahn *r, struct instance *in, uint64_t slot)
 }
 
 void
-autobahn_marks_renew(struct autobahn *r, uint64_t end)
+autobahn_marks_renew(struct autobahn *r)
 {
 	lanes_requeue(&r->lanes);
 	for (struct instance *in = r->instances; in < r->instances + AUTOBAHN_OPEN; in++) {
-		if (in->slot != 0 && in->slot < end && in->proposal.view == in->view)
+		if (in->slot != 0 && in->proposal.view == in->view)
 			lanes_mark(&r->lanes, cut_in(&in->proposal));
 	}
 }
@@ -59,7 +59,7 @@ autobahn_slots_open(struct autobahn *r)
 		else if (in->slot != slot)
 			instance_open(r, in, slot);
 	}
-	autobahn_marks_renew(r, UINT64_MAX);
+	autobahn_marks_renew(r);
 	r->view = max_u64(r->view, r->instances[(r->committed + 1) % AUTOBAHN_OPEN].view);
 }
 

@@ -121,6 +121,38 @@ lane_judge(struct sim_node *node, const struct lanes *l, const struct data_lane 
 		    node->index, lane->author);
 }
 
+/* A new cut names every uncommitted tip that was proven before this burst. */
+static void
+inclusion_judge(struct sim_node *node, const struct autobahn *r, bool opened)
+{
+	struct oracle *o = &node->sim->oracle;
+	replica_set due = 0;
+	for (uint16_t i = 0; i < r->lanes.n; i++) {
+		const struct data_lane *lane = &r->lanes.of[i];
+		uint64_t *before = view_of(o, ABOUT_OFFERED, node->index, i);
+		if (!opened && *before > lane->committed && *before <= lane->proven)
+			due |= replica_bit(i);
+		*before = lane->proven;
+	}
+	for (const struct instance *in = r->instances; in < r->instances + AUTOBAHN_OPEN; in++) {
+		if (in->slot == 0 || in->proposed == 0)
+			continue;
+		uint64_t *judged = view_of(o, ABOUT_INCLUDED, node->index, in->slot);
+		bool is_new = *judged != in->proposed && in->proposed_ns == r->me.now_ns;
+		*judged = in->proposed;
+		if (!is_new || in->proposed != in->view || in->mandate.bound || due == 0)
+			continue;
+		const struct tips tips = tips_of_cut(cut_in(&in->draft));
+		replica_set omitted = due;
+		for (uint32_t k = 0; k < tips.count; k++)
+			omitted &= ~replica_bit(tips.list[k].lane);
+		if (omitted != 0)
+			sim_fail(node->sim,
+			    "inclusion: replica %u omits a proven tip of lane %u in slot %" PRIu64,
+			    node->index, set_first(omitted), in->slot);
+	}
+}
+
 static void
 lemmas_judge(struct sim_node *node, const struct autobahn *r)
 {
@@ -156,6 +188,8 @@ state_autobahn(struct sim_node *node, uint16_t instance, bool opened)
 	state_checkpoints(node, &r->checkpoints, opened);
 	if (node->sim->config->search && !opened)
 		lemmas_judge(node, r);
+	if (node->sim->config->search)
+		inclusion_judge(node, r, opened);
 	for (uint64_t i = 0; i < AUTOBAHN_OPEN; i++) {
 		const struct value *v = decided_at(r, r->committed + AUTOBAHN_PARALLEL - i);
 		if (v != NULL &&

@@ -39,6 +39,8 @@ enum {
 	ABOUT_DECIDED,
 	ABOUT_LACKING,
 	ABOUT_REFUSAL,
+	ABOUT_INCLUDED,
+	ABOUT_OFFERED,
 };
 
 /* A key for the table of votes. Only `view` has room for a hash. */

@@ -560,6 +560,24 @@ later_slot_hides_no_tip(void)
 	return own->header.seq == N && parsed(own).body_size == lanes_cut_size(1);
 }
 
+/* The others may have got a cut without that tip. */
+static bool
+earlier_slot_hides_no_tip(void)
+{
+	const struct autobahn_status status = {.floor = N};
+	const struct draft draft = {
+	    .type = AUTOBAHN_STATUS, .body_size = sizeof(status), .seq = 1, .body = &status};
+	const struct datum *own = &rig.sent[AUTOBAHN_PREPARE];
+	batch(LIAR, 1, "-a");
+	tip_give(1, LANES_VOTE, tip(1, 'a'));
+	for (uint64_t slot = 1; slot < LIAR; slot++)
+		commit(slot, tip(0, 'x'));
+	CU_ASSERT(prepare(LIAR, tip(1, 'a')));
+	give(LIAR, draft, 0);
+	CU_ASSERT_EQUAL(own->header.seq, N);
+	return own->header.seq == N && parsed(own).body_size == lanes_cut_size(1);
+}
+
 static bool
 vote_on_a_longer_branch_voids_a_proof(void)
 {
@@ -649,6 +667,7 @@ lanes(void)
 	RULE_TELL(forked_lane_is_reset, LANES_NO_RESET);
 	CU_ASSERT(holds(flood_fills_one_window, BFT_RIGHT));
 	CU_ASSERT(holds(later_slot_hides_no_tip, BFT_RIGHT));
+	RULE_TELL(earlier_slot_hides_no_tip, AUTOBAHN_OMITS_TIPS);
 	CU_ASSERT(holds(vote_on_a_longer_branch_voids_a_proof, BFT_RIGHT));
 	CU_ASSERT(holds(rumours_reset_no_idle_lane, BFT_RIGHT));
 	CU_ASSERT(holds(batch_outweighs_its_authors_earlier_vote, BFT_RIGHT));

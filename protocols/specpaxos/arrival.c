@@ -16,7 +16,7 @@ static uint64_t
 tentative_max(const struct protocol_config *config)
 {
 	uint64_t ahead = VR_AHEAD_INTERVALS * (uint64_t)config->checkpoint_interval;
-	return ahead < ARRIVAL_TENTATIVE_MAX ? ahead : ARRIVAL_TENTATIVE_MAX;
+	return min_u64(ahead, protocol_table(config, ARRIVAL_TENTATIVE_MAX));
 }
 
 uint32_t
@@ -196,7 +196,7 @@ void
 specpaxos_resume(struct vr *r)
 {
 	struct specpaxos *a = specpaxos_of(r);
-	r->exact = min_u64(r->exact, r->log.last);
+	r->exact = specpaxos_agreed(r); /* the journal may end below a fetched state */
 	view_reset(r);
 	/* The leader hears once more of what it may not know to be in its order. */
 	a->target = r->exact;

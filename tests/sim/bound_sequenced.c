@@ -115,6 +115,9 @@ state_speculative(struct sim_node *node, uint16_t instance, bool opened)
 	if (!node->sim->config->search || !opened || !r->active || vr_leads(r) ||
 	    node->damaged_ever)
 		return;
+	if (r->exact < specpaxos_agreed(r))
+		sim_fail(node->sim, "restart: replica %u would fetch slots below its state",
+		    node->index);
 	if (specpaxos_agreed(r) < promised_raise(node, ABOUT_PREPARED, r->me.view, 0) ||
 	    r->log.last < promised_raise(node, ABOUT_PREPARED_LAST, r->me.view, 0))
 		sim_fail(node->sim,

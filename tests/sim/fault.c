@@ -73,6 +73,7 @@ static const char *const names[FAULT_KINDS_COUNT] = {
     [FAULT_OMISSION] = "omission",
     [FAULT_DEFERRAL] = "deferral",
     [FAULT_PREEMPT] = "preempt",
+    [FAULT_SLOW_BATCHES] = "slow-batches",
     [FAULT_MESSAGE_LOST] = "message-lost",
     [FAULT_MESSAGE_DUPLICATED] = "message-duplicated",
     [FAULT_MESSAGE_CORRUPTED] = "message-corrupted",

@@ -83,6 +83,7 @@ enum fault_kind {
 	FAULT_DEFERRAL, /* likewise, but they are late by some message delays */
 	FAULT_PREEMPT,	/* liars put an old message before each of `to`; `amount`: enum preempt_age
 			 */
+	FAULT_SLOW_BATCHES, /* messages that carry requests take `amount` ns more */
 	/* One message: the amount-th of the link from `from` to `to`. */
 	FAULT_MESSAGE_LOST,
 	FAULT_MESSAGE_DUPLICATED,
@@ -277,7 +278,7 @@ static inline bool
 fault_is_network(enum fault_kind kind)
 {
 	return kind <= FAULT_CLOG || kind == FAULT_UNHEARD || kind == FAULT_KEPT ||
-	       kind == FAULT_OMISSION || kind == FAULT_DEFERRAL;
+	       kind == FAULT_OMISSION || kind == FAULT_DEFERRAL || kind == FAULT_SLOW_BATCHES;
 }
 
 static inline bool

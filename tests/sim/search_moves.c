@@ -237,6 +237,16 @@ search_disks_ending(struct drawer *d)
 			   .from = chance(d, 70) ? ROLE_BACKUPS : one_of(d, d->replicas)});
 }
 
+void
+search_batches_ending(struct drawer *d)
+{
+	step_now(d, 1);
+	add(d, (struct fault){.kind = FAULT_SLOW_BATCHES,
+		   .from = d->replicas,
+		   .to = d->replicas,
+		   .amount = PICK(&d->random, 3, 5, 5, 9) * d->timeout_ns / 2});
+}
+
 /* Clocks are compared only to within a round trip, so this one goes wrong in a calm network. */
 void
 search_clock_ending(struct drawer *d)

@@ -482,6 +482,7 @@ uint64_t sim_next_ns(const struct sim *sim);
 bool sim_event(struct sim *sim, uint64_t until_ns);
 /* Judges the bound on the time without service; called before each event. */
 void sim_service_follow(struct sim *sim);
+uint64_t sim_answers_count(const struct sim *sim);
 /* That bound in view timeouts, with so many faulty nodes and timeouts that have not grown. */
 uint64_t sim_service_timeouts(uint32_t faulty);
 /* The leader of the first instance, in the highest view that f + 1 correct replicas reached. */

@@ -121,6 +121,20 @@ class_is_omitted(const struct fault *f, const struct sim_passage *passage)
 	return random_mix(key) % 100 < o.percent;
 }
 
+/* In every mode's messages, a request keeps its header and its alignment. */
+static bool
+carries_request(const struct packet *packet)
+{
+	const struct message_header *outer = (const void *)packet->data;
+	for (size_t at = 0; at + sizeof(*outer) <= packet->size; at += MESSAGE_ALIGNMENT) {
+		const struct message_header *h = (const void *)(packet->data + at);
+		if (h->cluster == outer->cluster && h->protocol == outer->protocol &&
+		    h->version == outer->version && h->type == MESSAGE_REQUEST)
+			return true;
+	}
+	return false;
+}
+
 /* Some faults are of certain types only. */
 static bool
 concerns(const struct sim *sim, const struct fault *f, const struct sim_passage *passage)
@@ -128,6 +142,8 @@ concerns(const struct sim *sim, const struct fault *f, const struct sim_passage 
 	const struct message_header *header = (const void *)passage->packet->data;
 	if (f->kind <= FAULT_CLOG)
 		return true;
+	if (f->kind == FAULT_SLOW_BATCHES)
+		return carries_request(passage->packet);
 	uint64_t views_end = sim->config->search ? f->amount >> FAULT_VIEWS_SHIFT : 0;
 	if (f->kind >= FAULT_OMISSION ? !class_is_omitted(f, passage)
 				      : views_end != 0 && header->view >= views_end)
@@ -161,6 +177,7 @@ fate_meet(struct sim *sim, struct fate *fate, const struct fault *f, uint16_t fr
 		fate->extra_ns += word % (f->amount + 1);
 		break;
 	case FAULT_SLOW:
+	case FAULT_SLOW_BATCHES:
 		fate->extra_ns += f->amount;
 		break;
 	case FAULT_PARTITION:

@@ -29,8 +29,8 @@ clients_wait(const struct sim *sim)
 }
 
 /* The oracle does not see an answer whose result is lost, or too large for its client. */
-static uint64_t
-answers_count(const struct sim *sim)
+uint64_t
+sim_answers_count(const struct sim *sim)
 {
 	uint64_t count = sim->oracle.answered;
 	for (uint16_t i = 0; i < sim->clients_count; i++) {
@@ -134,9 +134,9 @@ sim_service_follow(struct sim *sim)
 	broken_view_follow(sim);
 	if (sim->now_ns > sim->around.horizon_ns && sim->now_ns - s->looked_ns >= timeout_ns / 4)
 		each_client_judge(sim);
-	if (sim->now_ns <= sim->around.horizon_ns || answers_count(sim) != s->answered ||
+	if (sim->now_ns <= sim->around.horizon_ns || sim_answers_count(sim) != s->answered ||
 	    !clients_wait(sim)) {
-		s->answered = answers_count(sim);
+		s->answered = sim_answers_count(sim);
 		s->answered_ns = s->ready_ns = sim->now_ns;
 		return;
 	}

@@ -18,7 +18,8 @@ enum {
 	CUE_TIMEOUTS = 4,   /* a step begins without its cue after so many view timeouts */
 	VIEW_TIMEOUTS = 16, /* the same, if it waits for a view, whose timeout may have doubled */
 	LEAP_TIMEOUTS = 32,
-	LEAP_HOPS = 12, /* between two leaps: enough for a view change */
+	LEAP_HOPS = 12,	       /* between two leaps: enough for a view change */
+	ADAPT_TIMEOUTS = 1000, /* in which a cluster must adapt to a slow network */
 	SPEED_ROUNDS = 20,
 	CALM_TIMEOUTS = 4,
 	CALM_HOPS = 16, /* of a request that meets several collisions */
@@ -510,6 +511,43 @@ latency_judge(struct sim *sim)
 		    late, SPEED_ROUNDS);
 }
 
+/* False: the time is up first. */
+static bool
+answers_await(struct sim *sim, uint64_t count)
+{
+	uint64_t end_ns =
+	    sim->now_ns + (ADAPT_TIMEOUTS + sim->config->grace) * sim->options.view_timeout_ns;
+	count += sim_answers_count(sim);
+	sim->steps_max += (uint64_t)ADAPT_TIMEOUTS * STEP_EVENTS;
+	while (sim_answers_count(sim) < count && sim->now_ns < end_ns)
+		advance(sim, end_ns);
+	return sim_answers_count(sim) >= count;
+}
+
+/*
+ * All other faults end. Timeouts must then grow until batches get through, even if empty proposals
+ * and view changes are quick.
+ */
+static void
+slow_batches_judge(struct sim *sim, struct fault f)
+{
+	if (sim->liars != 0 || sim->service.impaired != 0 || play.reached != 0)
+		return;
+	for (uint32_t i = 0; i < sim->active_count; i++) {
+		if (sim->schedule.list[sim->active[i]].end_ns != FAULT_NEVER)
+			sim_fault_end(sim, sim->active[i]);
+	}
+	faults_turn(sim);
+	if (!answers_await(sim, sim->options.clients))
+		return; /* the service bound reports it */
+	swarm_fault_start(sim, f);
+	elapse(sim, f.amount);
+	if (!answers_await(sim, 2))
+		sim_fail(sim, "service: batches are slow, and clients wait for %d view timeouts",
+		    ADAPT_TIMEOUTS);
+	play.drained_ns = max_u64(play.drained_ns, sim->now_ns + 2 * f.amount);
+}
+
 void
 swarm_play(struct sim *sim)
 {
@@ -528,6 +566,8 @@ swarm_play(struct sim *sim)
 			leader_await(sim, f);
 		else if (f->kind == FAULT_ROUND)
 			rounds_play(sim, f);
+		else if (f->kind == FAULT_SLOW_BATCHES)
+			slow_batches_judge(sim, *f);
 		else if (f->kind == FAULT_LOAD)
 			ask(sim, f->amount);
 		else

@@ -233,6 +233,9 @@ pacemaker_enter(struct chain *r, bool failed, struct outbox *out)
 	if (has_final_votes(r)) {
 		/* With short timeouts, views could get their QCs for ever and never be final. */
 		failed |= r->given_up >= r->view && r->high.head.view >= r->view;
+		const struct first *own = &r->firsts[r->view % CHAIN_FIRSTS];
+		if (failed && r->proposed == r->view && own->view == r->view && own->batch_size > 0)
+			r->unserved = r->asked + 1;
 		forward_plan(r, view);
 	}
 	pace_note(r);
@@ -272,6 +275,9 @@ pacemaker_on_commit(struct chain *r)
 		r->wanted = wanted;
 	}
 	r->lag_ns = r->me.now_ns;
+	/* An empty block does not show that the timeout suffices for one with requests. */
+	if (r->unserved > r->asked && r->requests.pool.count > 0)
+		return;
 	r->failures = 0;
 	r->explained = 0;
 	if (r->backoff.doublings > 0)

@@ -280,6 +280,7 @@ struct chain {
 	uint32_t barren; /* views that ended with a TC since a commit that somebody waited for: */
 	uint64_t wanted; /* ... up to this height */
 	struct backoff backoff; /* its progress: commits since the last doubling */
+	uint64_t unserved;	/* 1 + `asked` when an own block with requests last failed */
 	uint64_t tick_at_ns;
 	uint64_t tick;
 	uint64_t tick_committed;

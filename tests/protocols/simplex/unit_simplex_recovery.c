@@ -55,7 +55,45 @@ an_idle_recovery_ends(void)
 	CU_ASSERT(voted_alone);
 }
 
+static bool
+has_batch(struct sim *sim, const struct message_header *h, uint16_t to)
+{
+	const struct chain *leader = node_machine(&sim->nodes[h->sender], 0);
+	const struct block *b = tree_find(&leader->tree, h->digest);
+	/* The own copy may not be back yet. Then the leader has just taken its requests. */
+	const struct pool *pool = &leader->requests.pool;
+	return to != h->sender && (b != NULL ? b->batch_size > 0 : pool->unordered < pool->count);
+}
+
+/* Blocks with requests take 2.5 timeouts. The empty ones in between are quick, and final. */
+static void
+timeouts_grow_despite_empty_commits(void)
+{
+	static const char *const modes[] = {"hotstuff2", "simplex", "minimmit"};
+	for (uint32_t i = 0; i < 6; i++) {
+		const struct scenario s = {.mode = modes[i / 2],
+		    .faults = (uint16_t)(2 + i % 2),
+		    .clients = 1,
+		    .operations = 5,
+		    .horizon_ns = 10 * MS,
+		    .answered_ns = 10000 * MS,
+		    .views_max = 1000,
+		    .timeouts_max = 500,
+		    .rules = {{.type = CHAIN_PROPOSAL,
+			.like = has_batch,
+			.lasting = true,
+			.act = SCENARIO_DELAY,
+			.amount = 50 * MS}}};
+		struct sim_report report;
+		scenario_run(&s, 1, NULL, &report);
+		CU_ASSERT_FALSE(report.failed);
+		if (report.failed)
+			printf("\n    %s, f = %u: %s\n", s.mode, 2 + i % 2, report.violation);
+	}
+}
+
 static const struct unit_story stories[] = {
+    {"timeouts grow despite empty commits", timeouts_grow_despite_empty_commits},
     {"an idle recovery ends", an_idle_recovery_ends},
 };
 

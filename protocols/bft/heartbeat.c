@@ -117,7 +117,7 @@ silence_explained_ns(const struct heartbeat *h, uint64_t disk_ns)
 /*
  * A liar could replay a heartbeat that says "unable", and so deny every view its long timeout. An
  * old number counts only once a new one is overdue, since the sender's clock may have been set
- * back.
+ * back. A slow disk excuses the wait only for a sender whose old number has misled before.
  */
 static bool
 beat_is_current(struct heartbeat *h, const struct message_header *header)
@@ -125,10 +125,14 @@ beat_is_current(struct heartbeat *h, const struct message_header *header)
 	const struct member *me = h->me;
 	uint16_t from = header->sender;
 	if (question_is_newest(&h->newest[from], header->view >> NUMBER_SHIFT)) {
-		h->newest_until_ns[from] = me->now_ns + silence_explained_ns(h, header->seq);
+		uint64_t disk_ns = set_has(h->rewound, from) ? header->seq : 0;
+		h->newest_until_ns[from] = me->now_ns + silence_explained_ns(h, disk_ns);
 		return true;
 	}
-	return me->now_ns >= h->newest_until_ns[from];
+	if (me->now_ns < h->newest_until_ns[from])
+		return false;
+	h->rewound |= replica_bit(from);
+	return true;
 }
 
 /* A deaf replica cannot learn that the disks which it waits for have recovered. */

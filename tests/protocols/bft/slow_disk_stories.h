@@ -163,11 +163,36 @@ liars_shun_each_leader(void)
 	CU_ASSERT_NOT_EQUAL(rig.nodes[PEER].written, 0);
 }
 
+/* Two timeouts after a heartbeat that reports a slow disk, does one with a lower number count? */
+static bool
+older_beat_counts(struct heartbeat *h, uint64_t number)
+{
+	struct message_header header = {.sender = SLOW, .view = number << 8, .seq = WRITE_NS};
+	const struct message m = {.header = &header};
+	heartbeat_on_message(h, &m, false, NULL);
+	rig.nodes[PEER].me->now_ns += 2ULL * TIMEOUT_NS;
+	header.view = header.seq = 0;
+	heartbeat_on_message(h, &m, false, NULL);
+	return h->disk_ns[SLOW] == 0;
+}
+
+static void
+restart_with_an_earlier_clock(void)
+{
+	struct heartbeat h;
+	rig_open(1, true);
+	heartbeat_init(&h, rig.nodes[PEER].me, RIG_HEARTBEAT);
+	CU_ASSERT(older_beat_counts(&h, 100));
+	/* The numbers go on, so that was a replay. */
+	CU_ASSERT_FALSE(older_beat_counts(&h, 101));
+}
+
 static const struct unit_story stories[] = {
     {"a slow disk is waited for although a prompt liar seems to stand in", liar_withholds_votes},
     {"and although that liar has left every view", liar_leaves_every_view},
     {"and although it replays an old heartbeat during each write", liar_replays_heartbeats},
     {"and although two liars are heard by all but the leader", liars_shun_each_leader},
+    {"a replica that restarts with an earlier clock is soon heard", restart_with_an_earlier_clock},
 };
 
 #endif

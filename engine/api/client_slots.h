@@ -301,6 +301,10 @@ client_slots_complete(struct client_slots *c, uint32_t index, uint64_t now_ns, s
 	if (c->timed_ns != 0 && c->timed == index) {
 		client_slots_time(c, o, now_ns);
 	}
+	/* Any prompt answer ends an outage's long intervals: the timed operation may be lost. */
+	if (c->doublings > CLIENT_DOUBLINGS_USUAL && o->tries == 0 &&
+	    c->wheel.entries[index].due_ns + c->config.retry_ns > now_ns + client_slots_patience(c))
+		c->doublings = CLIENT_DOUBLINGS_USUAL;
 	o->outstanding = false;
 	wheel_disarm(&c->wheel, index);
 	struct completion *done = outbox_complete(out);

@@ -1,0 +1,39 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The retry intervals of engine/api/client_slots.h. */
+#include "engine/api/client_slots.h"
+
+#include "tests/support/unit.h"
+
+enum { RETRY_NS = 6400 };
+
+/* After an outage the timed operation is lost, and another one is answered after `latency_ns`. */
+static uint64_t
+retries_waited(uint64_t latency_ns)
+{
+	struct client_slots c;
+	static struct outbox out;
+	uint64_t memory[32] = {0};
+	const struct protocol_config config = {
+	    .retry_ns = RETRY_NS, .instances_count = 1, .slots_count = 2};
+	check(client_slots_size(&config) <= sizeof(memory));
+	client_slots_init(&c, &config, memory);
+	c.doublings = CLIENT_DOUBLINGS_MAX;
+	client_slots_submit(&c, &(struct submit){.slot = 0}, 0);
+	client_slots_submit(&c, &(struct submit){.slot = 1}, 0);
+	out.completions_count = 0;
+	client_slots_complete(&c, 1, latency_ns, &out);
+	return client_slots_patience(&c) / RETRY_NS;
+}
+
+static void
+prompt_answer_ends_backoff(void)
+{
+	CU_ASSERT_EQUAL(retries_waited(RETRY_NS - 1), 8);
+	CU_ASSERT_EQUAL(retries_waited(RETRY_NS + 1), 32);
+}
+
+static const struct unit_story stories[] = {
+    {"any prompt answer ends the longest intervals", prompt_answer_ends_backoff},
+};
+
+UNIT_MAIN("client_slots", stories)

@@ -6,6 +6,7 @@
 #include "engine/api/quorum.h"
 #include "engine/base/random.h"
 #include "protocols/cft/clocks.h"
+#include "protocols/common/numbers.h"
 
 enum {
 	TICKS_PER_TIMEOUT = 128, /* of the view: the first TICK comes so soon after a request */
@@ -34,9 +35,10 @@ struct sequencer {
 	uint64_t number; /* the last one given */
 	uint64_t sessions;
 	uint64_t ordered;
-	uint64_t tick_ns; /* when the next TICK is due */
-	uint32_t ticks;	  /* since the last request */
-	uint64_t batches; /* of more than one */
+	uint64_t tick_ns;   /* when the next TICK is due */
+	uint64_t resume_ns; /* requests are dropped until then */
+	uint32_t ticks;	    /* since the last request */
+	uint64_t batches;   /* of more than one */
 	uint64_t clients_apart;
 	uint64_t batch_count_max; /* that all take */
 	bool dropped;		  /* a request, because the time was unknown */
@@ -206,6 +208,7 @@ session_begin(struct sequencer *s, uint64_t session, uint64_t batch_count_max, s
 		s->open = true;
 		s->session = session;
 		s->number = 0;
+		s->resume_ns = 0;
 		s->sessions++;
 		clocks_resume(&s->clocks); /* nobody answers the probes of a past session */
 		outbox_note(out, "numbers the requests of view %lu", session, 0, 0);
@@ -213,21 +216,34 @@ session_begin(struct sequencer *s, uint64_t session, uint64_t batch_count_max, s
 	stamped(s, MESSAGE_TICK, 0, out);
 }
 
+/* The TICK shows that this sequencer is alive. */
 static void
-on_session(struct sequencer *s, const struct message_header *h, struct outbox *out)
+session_pause(struct sequencer *s, uint64_t now_ns, uint64_t span_ns, struct outbox *out)
 {
+	s->resume_ns = now_ns + min_u64(span_ns, s->config.view_timeout_ns);
+	stamped(s, MESSAGE_TICK, 0, out);
+}
+
+static void
+on_session(struct sequencer *s, const struct event *event, struct outbox *out)
+{
+	const struct message_header *h = event->message->header;
 	struct sequencer_order wanted;
 	memcpy(&wanted, h->digest, sizeof(wanted));
 	if (wanted.apart != 0)
 		set_apart(s, wanted.apart - 1);
-	else
+	else if (wanted.pause_ns == 0)
 		session_begin(s, h->view, wanted.more + 1, out);
+	else if (s->open && h->view == s->session)
+		session_pause(s, event->now_ns, wanted.pause_ns, out);
 }
 
 /* For a round trip after a step of this host's clock there is no time: clients retransmit. */
 static void
 on_request(struct sequencer *s, const struct event *event, struct outbox *out)
 {
+	if (event->now_ns < s->resume_ns)
+		return;
 	if ((event->message->header->view & REQUEST_TIMED) != 0) {
 		if (!s->clocks.settled) {
 			s->dropped = true;
@@ -257,7 +273,7 @@ step(void *self, const struct event *event, struct outbox *out)
 		}
 		s->ticks = 0;
 		if (event->message->header->type == MESSAGE_SESSION)
-			on_session(s, event->message->header, out);
+			on_session(s, event, out);
 		else
 			on_request(s, event, out);
 		break;

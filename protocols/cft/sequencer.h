@@ -43,7 +43,7 @@ struct sequencer_order {
 	uint64_t more;	/* requests at a number that the replicas take, beside the first */
 	uint64_t apart; /* 1 + a client, whose request was bad in a batch; 0: it is the leader, who
 			   wants this session */
-	uint64_t reserved; /* zero */
+	uint64_t pause_ns; /* not 0: the leader's log is full, so drop requests for this long */
 };
 static_assert(sizeof(struct sequencer_order) == 32, "takes the digest's place");
 

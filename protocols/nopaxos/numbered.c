@@ -8,6 +8,8 @@
 
 enum {
 	NOOPS_PER_STEP = 64,
+	OVERRUN_TICKS = 4,  /* with a full log, until the leader pauses its sequencer */
+	PAUSE_TICKS = 2,    /* the length of a pause, which is renewed at each tick */
 	PATIENCE_HOLDS = 4, /* the least wait for a missing request, in SEQUENCED_HOLD_PARTs */
 	PATIENCE_PART = 4,  /* the longest, as a part of the view timeout */
 };
@@ -45,7 +47,8 @@ bad_tell(const struct vr *r, const struct event *event, struct outbox *out)
 			authentic &= *holds++;
 		if (authentic)
 			continue;
-		sequenced_order(r, sequenced_sequencer(r), 1ull + request.header->sender, out);
+		sequenced_order(r, sequenced_sequencer(r),
+		    (struct sequencer_order){.apart = 1ull + request.header->sender}, out);
 		return;
 	}
 }
@@ -72,6 +75,37 @@ entry_take(struct vr *r, uint64_t seq, const struct message *m, struct outbox *o
 	vr_remember_entry(r, seq, out);
 }
 
+/*
+ * Each number beyond the log becomes a no-op. Where the log drains more slowly than clients retry,
+ * no request would ever find room again, unless the sequencer waits for the leader.
+ */
+static void
+overrun_follow(struct vr *r)
+{
+	struct nopaxos *n = nopaxos_of(r);
+	if (r->heard <= r->log.last || vr_log_fits(r, r->heard))
+		n->pause_ns = 0;
+	else if (n->pause_ns == 0)
+		n->pause_ns = r->me.now_ns + OVERRUN_TICKS * r->tick_ns;
+}
+
+uint64_t
+nopaxos_pause_ns(const struct vr *r)
+{
+	const struct nopaxos *n = nopaxos_of(r);
+	return n->pause_ns != 0 && r->active && vr_leads(r) ? n->pause_ns : TIME_NEVER;
+}
+
+void
+nopaxos_pause(struct vr *r, struct outbox *out)
+{
+	const struct sequencer_order order = {.pause_ns = PAUSE_TICKS * r->tick_ns};
+	nopaxos_of(r)->pause_ns = r->me.now_ns + r->tick_ns;
+	overrun_follow(r);
+	if (nopaxos_of(r)->pause_ns != 0)
+		sequenced_order(r, sequenced_sequencer(r), order, out);
+}
+
 void
 nopaxos_on_stamp(struct vr *r, const struct event *event, struct outbox *out)
 {
@@ -96,6 +130,7 @@ nopaxos_on_stamp(struct vr *r, const struct event *event, struct outbox *out)
 	}
 	if (r->active)
 		nopaxos_advance(r, out);
+	overrun_follow(r);
 	if (r->active && seq > r->log.last)
 		reorder_on_loss(&r->me);
 }

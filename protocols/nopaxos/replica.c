@@ -58,6 +58,7 @@ on_enter(struct vr *r)
 		n->base = r->log.last;
 	n->noop_last = r->log.last + r->ahead; /* some may be staged already */
 	n->replied = r->log.committed;
+	n->pause_ns = 0;
 	n->gap_ns = 0;
 	n->gap_asked = false;
 }
@@ -111,6 +112,7 @@ static const struct vr_hooks hooks = {
 	VR_DEFERRED_TIMERS(ROW) \
 	ROW(sequenced_sync_ns(r, TIME_NEVER), sequenced_sync_send(r, member_others(&r->me), out)) \
 	ROW(nopaxos_gap_ns(r), nopaxos_on_gap(r, out)) \
+	ROW(nopaxos_pause_ns(r), nopaxos_pause(r, out)) \
 	VR_LAST_TIMERS(ROW)
 /* clang-format on */
 

@@ -84,8 +84,9 @@ sequenced_layout(struct vr *r, const struct protocol_config *c, size_t extension
 enum verdict sequenced_screen(const struct vr *r, const struct message *m, struct claims *claims);
 /* Answers its probe, and lets a leader learn its session. False: it is not of this view. */
 bool sequenced_on_stamp(struct vr *r, const struct event *event, struct outbox *out);
-/* Sends a SESSION. `apart`: see struct sequencer_order. */
-void sequenced_order(const struct vr *r, replica_set to, uint64_t apart, struct outbox *out);
+/* Sends a SESSION, in which it sets `life` and `more`. */
+void sequenced_order(
+    const struct vr *r, replica_set to, struct sequencer_order order, struct outbox *out);
 /* A REQUEST that has come without a sequencer. */
 void sequenced_on_request(struct vr *r, const struct message *m, struct outbox *out);
 /*

@@ -70,13 +70,11 @@ sequenced_on_stamp(struct vr *r, const struct event *event, struct outbox *out)
 /* ---- the session ------------------------------------------------------------------- */
 
 void
-sequenced_order(const struct vr *r, replica_set to, uint64_t apart, struct outbox *out)
+sequenced_order(
+    const struct vr *r, replica_set to, struct sequencer_order order, struct outbox *out)
 {
-	const struct sequencer_order order = {
-	    .life = r->lives[r->me.config.self],
-	    .more = r->me.config.batch_count_max - 1,
-	    .apart = apart,
-	};
+	order.life = r->lives[r->me.config.self];
+	order.more = r->me.config.batch_count_max - 1;
 	struct word word = {
 	    .type = MESSAGE_SESSION,
 	    .view = r->me.view,
@@ -93,7 +91,8 @@ sequenced_may_begin(struct vr *r, struct outbox *out)
 	if (!vr_leads(r) || sequenced_of(r)->life != 0)
 		return true;
 	bool again = sequenced_of(r)->asked;
-	sequenced_order(r, again ? sequencers_all(&r->me.config) : sequenced_sequencer(r), 0, out);
+	sequenced_order(r, again ? sequencers_all(&r->me.config) : sequenced_sequencer(r),
+	    (struct sequencer_order){0}, out);
 	sequenced_of(r)->asked = true;
 	return false;
 }

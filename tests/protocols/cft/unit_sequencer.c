@@ -54,6 +54,34 @@ expect(uint8_t type, uint64_t view, uint64_t number)
 }
 
 static void
+pause_ask(uint64_t view)
+{
+	struct message_header *h = incoming(replica, MESSAGE_SESSION, PROOF_NONE, 0);
+	h->sender = 1;
+	h->view = view;
+	memcpy(h->digest, &(struct sequencer_order){.pause_ns = UINT64_MAX}, 32);
+	arrive(replica, 1000);
+}
+
+static void
+pause_takes_no_numbers(void)
+{
+	struct protocol_config config = three();
+	rig_open(replica, &sequencer_machine, &config);
+	session(4);
+	pause_ask(3);
+	request(SLOT, 1, 8);
+	expect(MESSAGE_ORDERED, 4, 1);
+	pause_ask(4);
+	expect(MESSAGE_TICK, 4, 1);
+	request(SLOT, 2, 8);
+	expect_nothing(replica);
+	arrive(replica, 1000 + config.view_timeout_ns);
+	expect(MESSAGE_ORDERED, 4, 2);
+	rig_close(replica);
+}
+
+static void
 numbers_have_no_holes(void)
 {
 	struct protocol_config config = three();
@@ -339,6 +367,7 @@ replies_match_by_slot(void)
 
 static const struct unit_story stories[] = {
     {"numbers have no holes", numbers_have_no_holes},
+    {"a pause takes no numbers, and ends by itself", pause_takes_no_numbers},
     {"a request becomes a batch", a_request_becomes_a_batch},
     {"silence is told", silence_is_told},
     {"a burst gets one number", a_burst_gets_one_number},

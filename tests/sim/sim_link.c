@@ -143,7 +143,7 @@ concerns(const struct sim *sim, const struct fault *f, const struct sim_passage 
 	if (f->kind <= FAULT_CLOG)
 		return true;
 	if (f->kind == FAULT_SLOW_BATCHES)
-		return carries_request(passage->packet);
+		return header->type == MESSAGE_SEGMENT || carries_request(passage->packet);
 	uint64_t views_end = sim->config->search ? f->amount >> FAULT_VIEWS_SHIFT : 0;
 	if (f->kind >= FAULT_OMISSION ? !class_is_omitted(f, passage)
 				      : views_end != 0 && header->view >= views_end)

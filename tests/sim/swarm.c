@@ -540,6 +540,11 @@ slow_batches_judge(struct sim *sim, struct fault f)
 	faults_turn(sim);
 	if (!answers_await(sim, sim->options.clients))
 		return; /* the service bound reports it */
+	/*
+	 * If heartbeats queue behind it, a batch must cross its link within a timeout
+	 * (docs/internals/transport.md). Sequencers have links of their own.
+	 */
+	sim->around.fifo &= sim->sequencers_count > 0;
 	swarm_fault_start(sim, f);
 	elapse(sim, f.amount);
 	if (!answers_await(sim, 2))

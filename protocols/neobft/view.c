@@ -380,13 +380,18 @@ cannot_begin(const struct neobft *r)
 	       (r->made.rank == r->me.view + 1 && r->made_from != r->start.rank);
 }
 
-/* The offer rests on a VIEW-CHANGE that this replica has missed, and whose sender is gone. */
+/*
+ * The offer rests on a VIEW-CHANGE that this replica has missed, and whose sender is gone. Or it
+ * needs a replica that has entered a view in between, and cannot confirm it.
+ */
 static bool
 offer_is_unprovable(const struct neobft *r)
 {
 	uint32_t possible = 0;
 	for (uint32_t i = 0; i < r->me.config.replicas_count; i++) {
 		const struct stand *stand = &r->peers[i].stand;
+		if (stand->view == r->me.view && stand->leaving.rank > r->offered.offer.rank)
+			continue;
 		possible +=
 		    stand_counts(r, stand) ? stand->bound <= r->offered.seq : !is_unlinked(r, i);
 	}

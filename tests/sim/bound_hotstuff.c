@@ -296,6 +296,23 @@ gauges_report(const struct chain *r)
  * Half of the journal is reserved for the next restatement (engine/disk/retention.h). Simulated
  * batches are too small to use that up, so they are counted against the plan for the largest ones.
  */
+/*
+ * One replica has died after reporting a slow disk, and another has left the view that was under
+ * way. The rest see the same if the first is still writing and the second lies, so they must wait.
+ */
+static void
+dead_writer_excuse(struct sim_node *node, const struct chain *r)
+{
+	struct sim *sim = node->sim;
+	uint64_t *view =
+	    votes_word(&sim->oracle.votes, about(r->me.config.instance, ABOUT_ABANDONED, 0, 0));
+	if (sim->now_ns <= sim->around.horizon_ns)
+		*view = max_u64(*view, r->given_up);
+	else if (r->view == *view && r->given_up < r->view && (r->heartbeat.late & ~sim->core) != 0)
+		sim->service.excused = min_u64(1U << BACKOFF_DOUBLINGS_MAX,
+		    (sim->now_ns - sim->around.horizon_ns) / sim->options.view_timeout_ns);
+}
+
 void
 state_hotstuff(struct sim_node *node, uint16_t instance, bool opened)
 {
@@ -305,6 +322,8 @@ state_hotstuff(struct sim_node *node, uint16_t instance, bool opened)
 	gauges_report(r);
 	if (node->sim->config->search && !opened)
 		lemmas_judge(node, r);
+	if (node->sim->config->search)
+		dead_writer_excuse(node, r);
 	if (!node->wrote || opened || has_lanes(r))
 		return;
 	struct protocol_config large = node->sim->plan.protocol;

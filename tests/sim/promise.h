@@ -41,6 +41,7 @@ enum {
 	ABOUT_REFUSAL,
 	ABOUT_INCLUDED,
 	ABOUT_OFFERED,
+	ABOUT_ABANDONED,
 };
 
 /* A key for the table of votes. Only `view` has room for a hash. */

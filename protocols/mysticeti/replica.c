@@ -146,8 +146,9 @@ siblings_meet(struct mysticeti *r, uint64_t frontier, struct outbox *out)
 {
 	r->own.outdated |= frontier != r->order.frontier;
 	r->order.frontier = frontier;
-	if (r->order.end <= max_u64(r->order.delivered, r->order.awaited) ||
-	    !RULE(MYSTICETI_SIBLINGS_UNCALLED))
+	/* A recovery may need the checkpoint at a filler that is delivered, but not executed. */
+	uint64_t done = r->restart.recovering ? r->order.executed : r->order.delivered;
+	if (r->order.end <= max_u64(done, r->order.awaited) || !RULE(MYSTICETI_SIBLINGS_UNCALLED))
 		return;
 	if (r->order.batch_last <= r->order.delivered && r->requests.pool.count == 0 &&
 	    !r->restart.recovering && !mysticeti_has_work(r))

@@ -71,12 +71,16 @@ status_send(struct chain *r, struct outbox *out)
 /*
  * The peer has our highest QC, lacks a commit, and has given the view up. Perhaps nobody can show
  * it the deciding QC any more. Clients may need its reply, so the chain goes on until it commits.
+ * Heartbeats mean that its timeout may be long; then an idle view does not wait for that.
  */
 static bool
 needs_another_commit(const struct chain *r, uint32_t peer, const struct chain_status *status)
 {
+	uint64_t wait_ns = r->me.config.view_timeout_ns << HEARTBEAT_BACKOFF_FREE;
+	bool idle = !r->working && r->me.now_ns - r->timer_ns >= wait_ns;
+	bool patient = !has_final_votes(r) && set_has(r->heartbeat.heard, peer);
 	return status->committed < r->committed && status->high == r->high.head.view &&
-	       r->timeouts[peer].entry.header.view == r->view;
+	       (r->timeouts[peer].entry.header.view == r->view || (idle && patient));
 }
 
 /*

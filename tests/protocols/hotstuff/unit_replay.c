@@ -321,11 +321,19 @@ two_have_a_later_qc(struct sim *sim)
 	       machine(sim, deciding_view + SECOND_TOLD)->high.head.view > deciding_view;
 }
 
+static bool after_outage; /* the laggard has the longest timeout */
+
 static bool
 two_have_committed(struct sim *sim)
 {
-	return machine(sim, deciding_view + FIRST_TOLD)->committed > 0 &&
-	       machine(sim, deciding_view + SECOND_TOLD)->committed > 0;
+	if (machine(sim, deciding_view + FIRST_TOLD)->committed == 0 ||
+	    machine(sim, deciding_view + SECOND_TOLD)->committed == 0)
+		return false;
+	if (after_outage) {
+		machine(sim, deciding_view + UNTOLD)->backoff.doublings = BACKOFF_DOUBLINGS_MAX;
+		machine(sim, deciding_view + UNTOLD)->failures = LAST_FAILED_VIEW;
+	}
+	return true;
 }
 
 /*
@@ -336,9 +344,10 @@ static void
 laggard_gets_a_commit_that_nobody_can_show(void)
 {
 	static const char *const modes[] = {"hotstuff", "hotstuff2"};
-	for (uint32_t i = 0; i < 2; i++) {
-		deciding_view = LAST_FAILED_VIEW + 3 - i;
-		struct scenario s = {.mode = modes[i],
+	for (uint32_t i = 0; i < 4; i++) {
+		deciding_view = LAST_FAILED_VIEW + 3 - i % 2;
+		after_outage = i >= 2;
+		struct scenario s = {.mode = modes[i % 2],
 		    .clients = 1,
 		    .operations = 10,
 		    .horizon_ns = 200 * MS,
@@ -370,6 +379,7 @@ laggard_gets_a_commit_that_nobody_can_show(void)
 		struct sim_report report;
 		scenario_run(&s, 1, getenv("OSKR_SCENARIO") != NULL ? stdout : NULL, &report);
 		CU_ASSERT_FALSE(report.failed);
+		CU_ASSERT(report.settled_ns < 40 * MS);
 		if (report.failed)
 			printf("\n    %s: %s\n", s.mode, report.violation);
 	}

@@ -643,14 +643,14 @@ core_settle(struct sim *sim)
  * cut off while it recovers: in some modes each of its questions takes a slot.
  */
 static void
-askers_hush(struct sim *sim)
+askers_hush(struct sim *sim, replica_set more)
 {
 	replica_set lost = sim->service.impaired & ~sim->core;
 	for (uint16_t i = 0; i < sim->nodes_count; i++) {
 		struct sim_node *node = &sim->nodes[i];
 		bool lied = node->client != NULL && !node->correct;
 		bool cut_off = node->recovering && set_has(lost, i);
-		if (!(lied || cut_off) || !node->up)
+		if (!(lied || cut_off || set_has(more, i)) || !node->up)
 			continue;
 		node_down(node);
 		node_wake(node);
@@ -666,8 +666,12 @@ core_stay(struct sim *sim)
 {
 	uint64_t stay_ns = 2 * sim->plan.protocol.view_timeout_ns;
 	uint64_t since_ns = sim->now_ns;
-	askers_hush(sim);
+	uint64_t hush_ns = since_ns + 50 * stay_ns;
+	askers_hush(sim, 0);
 	while (sim_event(sim, since_ns + stay_ns)) {
+		/* A lying replica can pretend to recover for ever. */
+		if (sim->now_ns > hush_ns)
+			askers_hush(sim, sim->liars);
 		if (core_equal(sim))
 			continue;
 		core_settle(sim);

@@ -213,8 +213,10 @@ struct zyzzyva {
 	uint64_t null_ns;
 
 	/* Timers. */
-	uint64_t progress_ns;  /* when the lowest unaccepted seq became that */
-	uint64_t lost_ticks;   /* ticks for which the primary's own ORDER-REQ has not come back */
+	uint64_t progress_ns; /* when the lowest unaccepted seq became that */
+	uint64_t lost_ticks;  /* ticks for which the primary's own ORDER-REQ has not come back */
+	uint64_t lost_stable; /* `stable` when it last left a view for that */
+	uint32_t lost_doublings;
 	uint64_t refused;      /* the last batch of this view that was refused: time or MACs */
 	uint64_t left_ns;      /* when it left its last view */
 	uint64_t full_ns;      /* when q VIEW-CHANGEs for the view were in; 0: not yet */

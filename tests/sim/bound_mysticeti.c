@@ -22,6 +22,7 @@ enum mark {
 	MARK_SLOT,
 	MARK_STABLE,
 	MARK_PLANNED,
+	MARK_DROPS,
 	MARK_VOTERS,
 	MARK_FAULTY, /* until when a fault had an effect */
 	MARK_LOSSY,  /* the last own round by then */
@@ -339,7 +340,11 @@ static uint64_t
 timely_ns(struct sim_node *node, const struct mysticeti *r)
 {
 	struct sim *sim = node->sim;
-	uint64_t until_ns = is_recovering(r) ? sim->now_ns : 0;
+	/* A replica that has no room for a message loses it, as a link would. */
+	uint64_t drops = node->replica->shard->counters.drops[SHARD_DROP_ROOM];
+	bool lossy = drops > *mark_at(sim, MARK_DROPS, node->index);
+	uint64_t until_ns = is_recovering(r) || lossy ? sim->now_ns : 0;
+	*mark_at(sim, MARK_DROPS, node->index) = drops;
 	for (uint32_t i = 0; i < sim->active_count; i++) {
 		const struct fault *f = &sim->schedule.list[sim->active[i]];
 		bool delays = f->kind == FAULT_SLOW || f->kind == FAULT_JITTER ||

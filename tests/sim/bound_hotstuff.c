@@ -293,10 +293,6 @@ gauges_report(const struct chain *r)
 }
 
 /*
- * Half of the journal is reserved for the next restatement (engine/disk/retention.h). Simulated
- * batches are too small to use that up, so they are counted against the plan for the largest ones.
- */
-/*
  * One replica has died after reporting a slow disk, and another has left the view that was under
  * way. The rest see the same if the first is still writing and the second lies, so they must wait.
  */
@@ -308,11 +304,16 @@ dead_writer_excuse(struct sim_node *node, const struct chain *r)
 	    votes_word(&sim->oracle.votes, about(r->me.config.instance, ABOUT_ABANDONED, 0, 0));
 	if (sim->now_ns <= sim->around.horizon_ns)
 		*view = max_u64(*view, r->given_up);
-	else if (r->view == *view && r->given_up < r->view && (r->heartbeat.late & ~sim->core) != 0)
+	else if (set_has(sim->core, node->index) && r->view == *view && r->given_up < r->view &&
+		 (r->heartbeat.late & ~sim->core) != 0)
 		sim->service.excused = min_u64(1U << BACKOFF_DOUBLINGS_MAX,
 		    (sim->now_ns - sim->around.horizon_ns) / sim->options.view_timeout_ns);
 }
 
+/*
+ * Half of the journal is reserved for the next restatement (engine/disk/retention.h). Simulated
+ * batches are too small to use that up, so they are counted against the plan for the largest ones.
+ */
 void
 state_hotstuff(struct sim_node *node, uint16_t instance, bool opened)
 {

@@ -342,7 +342,7 @@ timely_ns(struct sim_node *node, const struct mysticeti *r)
 	struct sim *sim = node->sim;
 	/* A replica that has no room for a message loses it, as a link would. */
 	uint64_t drops = node->replica->shard->counters.drops[SHARD_DROP_ROOM];
-	bool lossy = drops > *mark_at(sim, MARK_DROPS, node->index);
+	bool lossy = sim->liars == 0 && drops > *mark_at(sim, MARK_DROPS, node->index);
 	uint64_t until_ns = is_recovering(r) || lossy ? sim->now_ns : 0;
 	*mark_at(sim, MARK_DROPS, node->index) = drops;
 	for (uint32_t i = 0; i < sim->active_count; i++) {

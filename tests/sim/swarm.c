@@ -539,7 +539,8 @@ slow_batches_judge(struct sim *sim, struct fault f)
 	}
 	faults_turn(sim);
 	if (!answers_await(sim, sim->options.clients))
-		return; /* the service bound reports it */
+		sim_fail(sim, "service: all faults are over, and clients wait for %d view timeouts",
+		    ADAPT_TIMEOUTS);
 	/*
 	 * If heartbeats queue behind it, a batch must cross its link within a timeout
 	 * (docs/internals/transport.md). Sequencers have links of their own.
@@ -547,7 +548,11 @@ slow_batches_judge(struct sim *sim, struct fault f)
 	sim->around.fifo &= sim->sequencers_count > 0;
 	swarm_fault_start(sim, f);
 	elapse(sim, f.amount);
-	if (!answers_await(sim, 2))
+	/* Each client may have one operation that was ordered before. */
+	bool served = true;
+	for (uint32_t i = 0; served && i <= sim->options.clients; i++)
+		served = answers_await(sim, 1);
+	if (!served)
 		sim_fail(sim, "service: batches are slow, and clients wait for %d view timeouts",
 		    ADAPT_TIMEOUTS);
 	play.drained_ns = max_u64(play.drained_ns, sim->now_ns + 2 * f.amount);

@@ -102,6 +102,8 @@ ledger_layout(struct zyzzyva *r, const struct protocol_config *c)
 	ARENA_ARRAY(&a, r->commits, c->slots_count);
 	ARENA_PART(&a, changes_size(c, sizes), changes_init, &r->changes, &r->me, sizes);
 	ARENA_BYTES(&a, r->bodies, slots * ZYZZYVA_BANKS * (32 + c->batch_size_max));
+	for (uint32_t i = 0; i < ZYZZYVA_PROPOSALS_MAX; i++)
+		ARENA_BYTES(&a, r->copies[i].batch, c->batch_size_max);
 	return a.size;
 }
 

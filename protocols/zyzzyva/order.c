@@ -8,10 +8,7 @@
 #include "protocols/common/batcher.h"
 #include "protocols/common/outlines.h"
 
-enum {
-	LULL_PART = 16,	   /* of a tick: nobody has come for so long */
-	PROPOSALS_MAX = 8, /* in one step, the last of which may be large */
-};
+enum { LULL_PART = 16 }; /* of a tick: nobody has come for so long */
 
 /* ---- the primary's batches ------------------------------------------------- */
 
@@ -46,6 +43,8 @@ proposal_due_ns(const struct zyzzyva *r)
 uint64_t
 orders_deadline(const struct zyzzyva *r)
 {
+	if (r->repeat_due)
+		return 0;
 	/* h of the last one comes with its own copy; those of one step are chained. */
 	return r->top == r->proposed ? proposal_due_ns(r) : TIME_NEVER;
 }
@@ -77,6 +76,13 @@ propose(struct zyzzyva *r, bool chained, struct outbox *out)
 		memcpy(body, history_at(r, r->proposed), 32);
 	}
 	requests_write(&r->requests, body + 32, count);
+	/* Only the first ones and those after a loss are worth the copying. */
+	if (!r->proposing || r->stable < r->copies_until) {
+		struct order_copy *copy = &r->copies[letter.seq % ZYZZYVA_PROPOSALS_MAX];
+		copy->letter = letter;
+		copy->stable = r->stable;
+		memcpy(copy->batch, body + 32, size);
+	}
 	outlines_send(&r->me, 32, out);
 	/* See remember.c. */
 	if (r->proposing)
@@ -87,12 +93,39 @@ propose(struct zyzzyva *r, bool chained, struct outbox *out)
 	return send;
 }
 
+/* A later checkpoint may have been fetched, with another history than the copy followed. */
+const struct order_copy *
+orders_copy(const struct zyzzyva *r)
+{
+	const struct order_copy *copy = &r->copies[(r->top + 1) % ZYZZYVA_PROPOSALS_MAX];
+	bool next = copy->letter.view == r->me.view && copy->letter.seq == r->top + 1;
+	return next && copy->stable == r->stable && r->proposed > r->top ? copy : NULL;
+}
+
+static void
+propose_again(struct zyzzyva *r, struct outbox *out)
+{
+	const struct order_copy *copy = orders_copy(r);
+	r->repeat_due = false;
+	if (copy == NULL || !replica_speaks(r) || r->moving)
+		return;
+	struct send *send = outbox_send(out, r->me.everybody);
+	uint8_t *body = outbox_write(out, send, &r->me.stamp, &copy->letter);
+	memcpy(body, history_at(r, r->top), 32);
+	memcpy(body + 32, copy->batch, copy->letter.body_size - 32);
+	outlines_send(&r->me, 32, out);
+}
+
 void
 orders_propose(struct zyzzyva *r, struct outbox *out)
 {
+	if (r->repeat_due) {
+		propose_again(r, out);
+		return;
+	}
 	check(r->top == r->proposed);
 	const struct send *send = propose(r, false, out);
-	for (uint32_t i = 1; i < PROPOSALS_MAX && send->large == 0; i++) {
+	for (uint32_t i = 1; i < ZYZZYVA_PROPOSALS_MAX && send->large == 0; i++) {
 		if (proposal_due_ns(r) > r->me.now_ns)
 			break;
 		send = propose(r, true, out);

@@ -18,6 +18,8 @@ void orders_advance(struct zyzzyva *r, struct outbox *out);
 /* When a batch can be proposed: 0 now, TIME_NEVER not as things stand. */
 uint64_t orders_deadline(const struct zyzzyva *r);
 void orders_propose(struct zyzzyva *r, struct outbox *out);
+/* The own ORDER-REQ that follows `top`, if it can be repeated; else NULL. */
+const struct order_copy *orders_copy(const struct zyzzyva *r);
 /* After a view change: requests that no batch of the new view holds are proposed again. */
 void orders_requeue(struct zyzzyva *r);
 /* The slot's ORDER-REQ, passed on. */

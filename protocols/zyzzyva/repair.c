@@ -86,20 +86,22 @@ help_needed(const struct zyzzyva *r, bool moved)
 
 /*
  * An overloaded primary can lose its own copy of an ORDER-REQ, and then cannot order further ones.
- * It still sends heartbeats, so its backups would wait for their longest timeout. But they may
- * just be slow to send it back, so the wait doubles until another checkpoint is stable.
+ * It still sends heartbeats, so its backups would wait for their longest timeout. It repeats the
+ * ORDER-REQ if it has kept that, and else leaves the view.
  */
 static bool
 proposal_is_lost(struct zyzzyva *r, bool moved)
 {
-	bool waits = replica_speaks(r) && replica_leads(r) && r->proposing && !r->moving &&
-		     r->proposed > r->top && !moved;
+	bool waits =
+	    replica_speaks(r) && replica_leads(r) && !r->moving && r->proposed > r->top && !moved;
 	r->lost_ticks = waits ? r->lost_ticks + 1 : 0;
-	uint32_t doublings = r->lost_stable == r->stable ? r->lost_doublings : 0;
-	if (r->lost_ticks <= (uint64_t)ZYZZYVA_TICKS_PER_TIMEOUT << doublings)
+	if (r->lost_ticks <= ZYZZYVA_TICKS_PER_TIMEOUT)
 		return false;
-	r->lost_stable = r->stable;
-	r->lost_doublings = min_u32(doublings + 1, BACKOFF_DOUBLINGS_MAX);
+	r->lost_ticks = 0;
+	r->repeat_due = orders_copy(r) != NULL;
+	if (r->repeat_due || !r->proposing)
+		return false;
+	r->copies_until = r->stable + 1;
 	return true;
 }
 

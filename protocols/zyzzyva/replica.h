@@ -29,6 +29,7 @@
 
 enum {
 	ZYZZYVA_BANKS = 3, /* bodies that a slot keeps: the history's, a confirmed one, a newer */
+	ZYZZYVA_PROPOSALS_MAX = 8, /* in one step, the last of which may be large */
 	ZYZZYVA_SENDS_PER_STEP = 24,
 	ZYZZYVA_DELIVERIES_PER_STEP = 24,
 	ZYZZYVA_DELIVER_MAX = 4,	/* of them, batches at a time */
@@ -180,6 +181,13 @@ struct replica_figures {
 	uint64_t transfers;
 };
 
+/* An own ORDER-REQ without the history's digest, in case it does not come back. */
+struct order_copy {
+	struct letter letter;
+	uint64_t stable; /* when it was proposed */
+	uint8_t *batch;
+};
+
 struct zyzzyva {
 	struct member me;
 	uint64_t interval;   /* K */
@@ -213,10 +221,11 @@ struct zyzzyva {
 	uint64_t null_ns;
 
 	/* Timers. */
-	uint64_t progress_ns; /* when the lowest unaccepted seq became that */
-	uint64_t lost_ticks;  /* ticks for which the primary's own ORDER-REQ has not come back */
-	uint64_t lost_stable; /* `stable` when it last left a view for that */
-	uint32_t lost_doublings;
+	uint64_t progress_ns;  /* when the lowest unaccepted seq became that */
+	uint64_t lost_ticks;   /* ticks for which the primary's own ORDER-REQ has not come back */
+	uint64_t copies_until; /* proposals are copied while `stable` is below this */
+	bool repeat_due;
+	struct order_copy copies[ZYZZYVA_PROPOSALS_MAX];
 	uint64_t refused;      /* the last batch of this view that was refused: time or MACs */
 	uint64_t left_ns;      /* when it left its last view */
 	uint64_t full_ns;      /* when q VIEW-CHANGEs for the view were in; 0: not yet */

@@ -618,7 +618,24 @@ recovery_lasts_until_announced(void)
 	CU_ASSERT_FALSE(zyzzyva_replica.recovering(r));
 }
 
+/* After a long outage, a primary's first ORDER-REQ reaches nobody, so no backup can send it back.
+ */
+static void
+lost_proposal_gets_no_long_timeout(void)
+{
+	rig_open(1, false);
+	for (uint16_t i = 0; i < 4; i++)
+		replica(i)->backoff.doublings = BACKOFF_DOUBLINGS_MAX;
+	rig.lossy = rig.unlooped = UINT64_C(1) << ZYZZYVA_ORDER_REQ;
+	request_repeat(0xf, 1);
+	CU_ASSERT_EQUAL_FATAL(replica(0)->proposed, 1);
+	rig.lossy = rig.unlooped = 0;
+	request_repeat(0xf, 10 * ZYZZYVA_TICKS_PER_TIMEOUT / 4);
+	CU_ASSERT_NOT_EQUAL(rig.nodes[1].written, 0);
+}
+
 static const struct unit_story stories[] = {
+    {"a lost proposal gets no long timeout", lost_proposal_gets_no_long_timeout},
     {"a recovery lasts until it is announced", recovery_lasts_until_announced},
     {"a lost NEW-VIEW gets no long timeout", lost_new_view_gets_no_long_timeout},
     {"a hate of a later view voids none", hate_of_a_later_view_voids_none},

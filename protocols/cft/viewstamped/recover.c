@@ -164,6 +164,9 @@ vr_recover_on_recovery(struct vr *r, const struct message *m, struct outbox *out
 	uint16_t sender = m->header->sender;
 	if (r->lost)
 		return;
+	/* A power cut may have undone its recovery after it had left this view. It cannot return.
+	 */
+	vr_view_leave(r, m->header->view, out);
 	if (r->active)
 		vr_view_summarize(r, vr_leads(r) ? VR_START_VIEW : VR_RECOVERY_RESPONSE,
 		    replica_bit(sender), out);

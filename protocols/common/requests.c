@@ -198,6 +198,25 @@ cell_take(struct requests *q, const struct client_state *c, const struct message
 	return cell;
 }
 
+/*
+ * Requests that are authentic only here could fill the pool for good. Others are then relayed
+ * without a cell, at a bounded rate, since two replicas may take each other for the orderer.
+ */
+static void
+overflow_relay(struct requests *q, const struct message *m, replica_set orderer, struct outbox *out)
+{
+	uint64_t timeout_ns = q->me->config.view_timeout_ns;
+	replica_set to = orderer & member_others(q->me);
+	if (to == 0 || q->me->now_ns - q->head_ns <= timeout_ns ||
+	    q->me->now_ns - q->overflow_ns < timeout_ns / REQUESTS_RELAY_PART)
+		return;
+	q->overflow_ns = q->me->now_ns;
+	struct send *send = outbox_send(out, to);
+	outbox_grow(out, send, m->header->size);
+	cell_store_message(NULL, send->header, m);
+	send->flags = SEND_SEALED;
+}
+
 static void
 request_keep(struct requests *q, const struct message *m, replica_set orderer, struct outbox *out)
 {
@@ -209,6 +228,7 @@ request_keep(struct requests *q, const struct message *m, replica_set orderer, s
 	uint32_t cell = c->cell != 0 ? pool_replace(&q->pool, c->cell - 1, m) : cell_take(q, c, m);
 	if (cell == UINT32_MAX) {
 		q->pool_full++;
+		overflow_relay(q, m, orderer, out);
 		return;
 	}
 	c->cell = cell + 1;

@@ -41,6 +41,9 @@ autobahn_recover(struct autobahn *r, struct outbox *out)
 	if (r->floor == 0 || r->lanes.end.height < r->floor || r->checkpoints.moving ||
 	    !checkpoints_recovered(&r->checkpoints, r->lanes.end.seq))
 		return;
+	/* A fetched state lacks its snapshot, so a power cut would reopen those slots. */
+	if (out->progress != NULL && out->progress(out->keeper).durable == 0)
+		return;
 	r->recovering = false;
 	r->tick = r->tick_ns = 0;
 	autobahn_status_keep(r, true, out);

@@ -153,6 +153,18 @@ inclusion_judge(struct sim_node *node, const struct autobahn *r, bool opened)
 	}
 }
 
+/* A former life may have voted up to the floor, so no restart may open those slots again. */
+static void
+floor_judge(struct sim_node *node, const struct autobahn *r)
+{
+	uint64_t *floor = view_of(&node->sim->oracle, ABOUT_LIFE, node->index, UINT64_MAX);
+	if (r->recovering)
+		*floor = r->floor;
+	else if (r->committed < *floor)
+		sim_fail(node->sim, "recovery: replica %u may vote again in slot %" PRIu64,
+		    node->index, *floor);
+}
+
 static void
 lemmas_judge(struct sim_node *node, const struct autobahn *r)
 {
@@ -163,6 +175,7 @@ lemmas_judge(struct sim_node *node, const struct autobahn *r)
 		    node->index, v->slot);
 	for (uint32_t i = 0; i < r->lanes.n; i++)
 		lane_judge(node, &r->lanes, &r->lanes.of[i]);
+	floor_judge(node, r);
 	/* Other lanes would carry its requests, and so hide the loss of this one. */
 	const struct data_lane *own = &r->lanes.of[node->index];
 	obligation_judge(node, &(struct obligation){"gets no batch of its lane proven after", 0,

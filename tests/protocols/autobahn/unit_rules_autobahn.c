@@ -679,7 +679,35 @@ lanes(void)
 	CU_ASSERT(holds(reset_needs_the_author, BFT_RIGHT));
 }
 
+static struct keep_progress progress;
+
+static struct keep_progress
+progress_tell(const void *keeper)
+{
+	(void)keeper;
+	return progress;
+}
+
+/* A power cut would keep the recovery's end, and lose the slots that a former life voted in. */
+static void
+recovery_awaits_its_snapshot(void)
+{
+	bft_mutant = BFT_RIGHT;
+	rig = (struct rig){.now_ns = 1, .interval = INTERVAL};
+	boot(true);
+	time_pass(0);
+	r->floor = r->lanes.end.height = AUTOBAHN_OPEN;
+	out.progress = progress_tell;
+	autobahn_recover(r, &out);
+	CU_ASSERT_TRUE(r->recovering);
+	progress.durable = 1;
+	autobahn_recover(r, &out);
+	CU_ASSERT_FALSE(r->recovering);
+	out.progress = NULL;
+}
+
 static const struct unit_story stories[] = {
+    {"a recovery awaits its snapshot", recovery_awaits_its_snapshot},
     {"the rules of agreement", agreement},
     {"the rules of lanes", lanes},
 };

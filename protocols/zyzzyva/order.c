@@ -80,7 +80,6 @@ propose(struct zyzzyva *r, bool chained, struct outbox *out)
 	if (!r->proposing || r->stable < r->copies_until) {
 		struct order_copy *copy = &r->copies[letter.seq % ZYZZYVA_PROPOSALS_MAX];
 		copy->letter = letter;
-		copy->stable = r->stable;
 		memcpy(copy->batch, body + 32, size);
 	}
 	outlines_send(&r->me, 32, out);
@@ -93,13 +92,12 @@ propose(struct zyzzyva *r, bool chained, struct outbox *out)
 	return send;
 }
 
-/* A later checkpoint may have been fetched, with another history than the copy followed. */
 const struct order_copy *
 orders_copy(const struct zyzzyva *r)
 {
 	const struct order_copy *copy = &r->copies[(r->top + 1) % ZYZZYVA_PROPOSALS_MAX];
 	bool next = copy->letter.view == r->me.view && copy->letter.seq == r->top + 1;
-	return next && copy->stable == r->stable && r->proposed > r->top ? copy : NULL;
+	return next && r->proposed > r->top ? copy : NULL;
 }
 
 static void

@@ -99,7 +99,7 @@ proposal_is_lost(struct zyzzyva *r, bool moved)
 		return false;
 	r->lost_ticks = 0;
 	r->repeat_due = orders_copy(r) != NULL;
-	if (r->repeat_due || !r->proposing)
+	if (r->repeat_due)
 		return false;
 	r->copies_until = r->stable + 1;
 	return true;

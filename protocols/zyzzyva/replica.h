@@ -184,7 +184,6 @@ struct replica_figures {
 /* An own ORDER-REQ without the history's digest, in case it does not come back. */
 struct order_copy {
 	struct letter letter;
-	uint64_t stable; /* when it was proposed */
 	uint8_t *batch;
 };
 

@@ -336,6 +336,9 @@ stability_fetched(struct zyzzyva *r, struct outbox *out)
 		/* What was certified beyond it was of that history, too. */
 		r->certified = seq;
 		r->covered = seq;
+		/* And so were own proposals, which must not be repeated on this one. */
+		for (uint32_t i = 0; i < ZYZZYVA_PROPOSALS_MAX; i++)
+			r->copies[i].letter.seq = 0;
 	}
 	r->executed = seq;
 	r->delivered = seq;

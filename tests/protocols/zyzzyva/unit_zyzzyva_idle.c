@@ -634,7 +634,29 @@ lost_proposal_gets_no_long_timeout(void)
 	CU_ASSERT_NOT_EQUAL(rig.nodes[1].written, 0);
 }
 
+/* A checkpoint becomes stable just after a primary's first ORDER-REQ has reached nobody. */
+static void
+checkpoint_hides_no_lost_proposal(void)
+{
+	rig_open(1, false);
+	rig.lossy = UINT64_C(1) << BFT_CHECKPOINT;
+	replica(0)->nulls_until = rig.config.checkpoint_interval;
+	rig_wait(3);
+	replica(0)->proposing = false;
+	for (uint16_t i = 0; i < 4; i++)
+		replica(i)->backoff.doublings = BACKOFF_DOUBLINGS_MAX;
+	rig.unlooped = UINT64_C(1) << ZYZZYVA_ORDER_REQ;
+	rig.lossy |= rig.unlooped;
+	request_repeat(0xf, 1);
+	CU_ASSERT_EQUAL_FATAL(replica(0)->proposed, rig.config.checkpoint_interval + 1);
+	CU_ASSERT_EQUAL_FATAL(replica(0)->stable, 0);
+	rig.lossy = rig.unlooped = 0;
+	request_repeat(0xf, 10 * ZYZZYVA_TICKS_PER_TIMEOUT / 4);
+	CU_ASSERT_NOT_EQUAL(rig.nodes[1].written, 0);
+}
+
 static const struct unit_story stories[] = {
+    {"a checkpoint hides no lost proposal", checkpoint_hides_no_lost_proposal},
     {"a lost proposal gets no long timeout", lost_proposal_gets_no_long_timeout},
     {"a recovery lasts until it is announced", recovery_lasts_until_announced},
     {"a lost NEW-VIEW gets no long timeout", lost_new_view_gets_no_long_timeout},

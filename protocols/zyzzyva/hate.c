@@ -163,11 +163,11 @@ haters(const struct zyzzyva *r, uint64_t view)
 	return mask;
 }
 
-/* As many of them as convince anybody. */
+/* As many of them as convince anybody, even one of them, who ignores its own earlier HATE. */
 static replica_set
 enough_haters(const struct zyzzyva *r, replica_set mask)
 {
-	while (quorum_count(mask) > quorum_weak(r->me.config.faults))
+	while (quorum_count(mask) > quorum_weak(r->me.config.faults) + 1U)
 		mask &= mask - 1;
 	return mask;
 }

@@ -140,7 +140,8 @@ batch_done(struct zyzzyva *r, const struct executed *e, struct outbox *out)
 	r->executed = e->seq;
 	r->progress_ns = r->me.now_ns;
 	r->stirred = true;
-	if (e->seq > r->entry)
+	/* A primary executes at once, so it needs a certificate to know that backups keep up. */
+	if (e->seq > r->entry && (r->certified > r->entry || !replica_leads(r)))
 		backoff_on_progress(&r->backoff, &r->me, BACKOFF_EASE_BATCHES, 0);
 	if (e->state_digest32 != NULL)
 		stability_taken(r, e->seq, e->state_digest32, out);

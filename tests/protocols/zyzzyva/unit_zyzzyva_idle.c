@@ -655,7 +655,23 @@ checkpoint_hides_no_lost_proposal(void)
 	CU_ASSERT_NOT_EQUAL(rig.nodes[1].written, 0);
 }
 
+/* Replicas 2 and 3 would each count only one of the last two HATEs, once their own are over. */
+static void
+leaver_shows_a_spare_hate(void)
+{
+	hates_gather(0xe);
+	rig_give(0, rig.nodes[1].last[ZYZZYVA_HATE]);
+	rig_wait(2 * ZYZZYVA_TICKS_PER_TIMEOUT);
+	rig_give(0, rig.nodes[2].last[ZYZZYVA_HATE]);
+	rig_give(0, rig.nodes[3].last[ZYZZYVA_HATE]);
+	CU_ASSERT_EQUAL_FATAL(replica(0)->me.view, 1);
+	replica(0)->tick = 0;
+	leave_tick(replica(0), outbox_open(&rig.nodes[0]));
+	CU_ASSERT_EQUAL(replica(0)->hates_due, 0xe);
+}
+
 static const struct unit_story stories[] = {
+    {"a leaver shows a spare hate", leaver_shows_a_spare_hate},
     {"a checkpoint hides no lost proposal", checkpoint_hides_no_lost_proposal},
     {"a lost proposal gets no long timeout", lost_proposal_gets_no_long_timeout},
     {"a recovery lasts until it is announced", recovery_lasts_until_announced},

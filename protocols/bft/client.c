@@ -403,7 +403,11 @@ read_fall_back(struct client *c, uint32_t index, uint64_t now_ns, struct outbox 
 	client_slots_restart(&c->ops, index, now_ns);
 	c->reads_fallen_back++;
 	c->asked_ns = now_ns;
-	ask_first(c, index, out);
+	/* After an outage, a dead leader would cost a second long interval. */
+	if (c->ops.doublings > CLIENT_DOUBLINGS_USUAL)
+		ask(c, index, true, out);
+	else
+		ask_first(c, index, out);
 }
 
 /*

@@ -232,6 +232,11 @@ reads_fall_back_at_the_timer(void)
 	expect_result("newer");
 	submit_read();
 	expect_read();
+	/* After an outage, the REQUEST goes to all at once. */
+	((struct client_slots *)rig.self)->doublings = CLIENT_DOUBLINGS_MAX;
+	wait_for_send();
+	rig.timestamp++;
+	expect_asked_all();
 	client_close();
 }
 

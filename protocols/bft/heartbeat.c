@@ -131,7 +131,8 @@ beat_is_current(struct heartbeat *h, const struct message_header *header)
 	}
 	if (me->now_ns < h->newest_until_ns[from])
 		return false;
-	h->rewound |= replica_bit(from);
+	if (h->disk_ns[from] > me->config.view_timeout_ns / SILENCE_WRITES)
+		h->rewound |= replica_bit(from);
 	return true;
 }
 

@@ -29,7 +29,7 @@ struct heartbeat {
 	replica_set alive;   /* mask: replicas that were recently heard, and can take part */
 	replica_set late;    /* mask: no longer alive, but their own disks may explain that */
 	replica_set slow;    /* mask: replicas that call their disk slow, this one included */
-	replica_set rewound; /* mask: an old number of theirs has counted */
+	replica_set rewound; /* mask: an old number has counted despite their slow disk */
 	uint64_t sent_ns;
 	uint64_t asked_ns;   /* the last tick at which this replica wanted heartbeats */
 	uint64_t beating_ns; /* since when some other replica has been heard all the time */

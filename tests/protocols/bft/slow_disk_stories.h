@@ -163,14 +163,14 @@ liars_shun_each_leader(void)
 	CU_ASSERT_NOT_EQUAL(rig.nodes[PEER].written, 0);
 }
 
-/* Two timeouts after a heartbeat that reports a slow disk, does one with a lower number count? */
+/* Three timeouts after a heartbeat with this disk latency, does one with a lower number count? */
 static bool
-older_beat_counts(struct heartbeat *h, uint64_t number)
+older_beat_counts(struct heartbeat *h, uint64_t number, uint64_t disk_ns)
 {
-	struct message_header header = {.sender = SLOW, .view = number << 8, .seq = WRITE_NS};
+	struct message_header header = {.sender = SLOW, .view = number << 8, .seq = disk_ns};
 	const struct message m = {.header = &header};
 	heartbeat_on_message(h, &m, false, NULL);
-	rig.nodes[PEER].me->now_ns += 2ULL * TIMEOUT_NS;
+	rig.nodes[PEER].me->now_ns += 3ULL * TIMEOUT_NS;
 	header.view = header.seq = 0;
 	heartbeat_on_message(h, &m, false, NULL);
 	return h->disk_ns[SLOW] == 0;
@@ -182,9 +182,10 @@ restart_with_an_earlier_clock(void)
 	struct heartbeat h;
 	rig_open(1, true);
 	heartbeat_init(&h, rig.nodes[PEER].me, RIG_HEARTBEAT);
-	CU_ASSERT(older_beat_counts(&h, 100));
+	CU_ASSERT(older_beat_counts(&h, 99, 1));
+	CU_ASSERT(older_beat_counts(&h, 100, WRITE_NS));
 	/* The numbers go on, so that was a replay. */
-	CU_ASSERT_FALSE(older_beat_counts(&h, 101));
+	CU_ASSERT_FALSE(older_beat_counts(&h, 101, WRITE_NS));
 }
 
 static const struct unit_story stories[] = {

@@ -353,9 +353,10 @@ ask(struct client *c, uint32_t index, bool all, struct outbox *out)
  * whole result has failed to do so before, all are asked for it at once.
  */
 static void
-ask_first(struct client *c, uint32_t index, struct outbox *out)
+ask_first(struct client *c, uint32_t index, bool all, struct outbox *out)
 {
-	ask(c, index, (c->tardy & replier_bit(c, index)) != 0 && !replier_is_alone(c), out);
+	bool tardy = (c->tardy & replier_bit(c, index)) != 0 && !replier_is_alone(c);
+	ask(c, index, all || tardy, out);
 }
 
 /*
@@ -404,10 +405,7 @@ read_fall_back(struct client *c, uint32_t index, uint64_t now_ns, struct outbox 
 	c->reads_fallen_back++;
 	c->asked_ns = now_ns;
 	/* After an outage, a dead leader would cost a second long interval. */
-	if (c->ops.doublings > CLIENT_DOUBLINGS_USUAL)
-		ask(c, index, true, out);
-	else
-		ask_first(c, index, out);
+	ask_first(c, index, c->ops.doublings > CLIENT_DOUBLINGS_USUAL, out);
 }
 
 /*
@@ -461,12 +459,8 @@ on_submit(struct client *c, const struct event *event, struct outbox *out)
 	proof_choose(c, &c->slots[index]);
 	c->slots[index].retries = 0;
 	c->asked_ns = event->now_ns;
-	if (c->wary_left > 0 || c->slots[index].on_trial) {
-		ask(c, index, true, out);
-		c->wary_left -= c->wary_left > 0;
-	} else {
-		ask_first(c, index, out);
-	}
+	ask_first(c, index, c->wary_left > 0 || c->slots[index].on_trial, out);
+	c->wary_left -= c->wary_left > 0;
 }
 
 /* One a step: the next is due at once, so the engine comes back. */

@@ -86,7 +86,7 @@ resume(struct reclaim *c, const struct snapshots *snapshots)
 {
 	const struct journal *files = snapshots_journal(snapshots);
 	c->peak_size = snapshots_size(snapshots) + 1;
-	uint64_t usual = 3 * c->peak_size + 2ull * GAIN_SIZE_MIN;
+	uint64_t usual = 3 * c->peak_size + GAIN_SIZE_MIN;
 	if (journal_segment_used(files) > usual || journal_trim_to(files, usual) != 0)
 		c->compactions_left = COMPACTIONS;
 }

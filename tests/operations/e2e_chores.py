@@ -95,8 +95,8 @@ def size_of(directory, pattern="*"):
     return sum(file.stat().st_blocks * 512 for file in directory.rglob(pattern) if file.is_file())
 
 
-def fill(link, how="flush"):
-    for i in range(DATA_MIB):
+def fill(link, how="flush", mib=DATA_MIB):
+    for i in range(mib):
         link.pipeline([["HSET", "big", f"{i}:{j}", os.urandom(32000)] if how == "del"
                        else ["SET", f"{i}:{j}", os.urandom(32000)] for j in range(32)])
     for _ in range(200):  # checkpoints
@@ -152,15 +152,14 @@ def snapshots_written(data):
     return size
 
 
-def idle_disk_across_epochs(folder):
+def idle_disk_across_epochs(folder, mib=DATA_MIB):
     """A change takes no space back, and a member that missed it and the deletion shrinks too."""
     with started(folder, "raft", *ROOMY) as c:
         door, _, away = c.members
         with Connection(c.redis[door], PATIENCE_S) as link:
-            fill(link)
-        # A first, small snapshot would not be worth freeing.
+            fill(link, mib=int(mib))
         c.until("its snapshot", lambda: c.cli(door, "-r", 100, "incr", "n") and
-                snapshots_written(c.data(away)) >> 20 >= DATA_MIB / 2)
+                snapshots_written(c.data(away)) >> 20 >= int(mib) / 2)
         c.terminate(away)
         space_returns(c.redis[door], c.address(door), [c.data(door)], "flush")
         before = size_of(c.data(door), "journal-*") >> 20
@@ -403,5 +402,6 @@ if __name__ == "__main__":
                         "idle_disk,raft,expire,heartbeats", "entered_view", "entered_view,minbft",
                         "entered_view,neobft", "entered_view,zyzzyva",
                         "damaged_loser", "expiry_events", "until_across_epochs",
-                        "idle_disk_across_epochs", "absence_after_snapshot,nopaxos",
+                        "idle_disk_across_epochs", "idle_disk_across_epochs,20",
+                        "absence_after_snapshot,nopaxos",
                         "idle_disk_embedded,raft", "long_load", "names", "chain_draft"])

@@ -255,6 +255,14 @@ client_slots_again(struct client_slots *c, uint32_t index, uint64_t now_ns)
 	wheel_arm(&c->wheel, index, now_ns + interval_ns);
 }
 
+/* The slot's timer expires at `due_ns` at the latest. */
+static inline void
+client_slots_hurry(struct client_slots *c, uint32_t index, uint64_t due_ns)
+{
+	if (due_ns < c->wheel.entries[index].due_ns)
+		wheel_arm(&c->wheel, index, due_ns);
+}
+
 /* Only one sequencer is in use, so all of them must have their turn within the longest interval. */
 static inline void
 client_slots_share(struct client_slots *c, uint32_t index, uint64_t now_ns)
@@ -262,9 +270,7 @@ client_slots_share(struct client_slots *c, uint32_t index, uint64_t now_ns)
 	uint32_t count = c->config.sequencers_count;
 	if (count < 2)
 		return;
-	uint64_t due_ns = now_ns + client_slots_interval_max_ns(&c->config) / count;
-	if (due_ns < c->wheel.entries[index].due_ns)
-		wheel_arm(&c->wheel, index, due_ns);
+	client_slots_hurry(c, index, now_ns + client_slots_interval_max_ns(&c->config) / count);
 }
 
 /* It has waited for something that did not come: how long its answer takes tells nothing. */

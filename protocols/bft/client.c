@@ -601,8 +601,8 @@ bft_client_want_body(struct client *c, uint32_t index, uint64_t now_ns, struct o
 		return;
 	if ((slot->votes.voted & replier) == 0) {
 		uint64_t due_ns = now_ns + c->ops.config.retry_ns / PATIENCE_PART;
-		if (!slot->hurried && due_ns < c->ops.wheel.entries[index].due_ns)
-			wheel_arm(&c->ops.wheel, index, due_ns);
+		if (!slot->hurried)
+			client_slots_hurry(&c->ops, index, due_ns);
 		slot->hurried = true;
 		return;
 	}
@@ -675,9 +675,8 @@ read_hurry(struct client *c, uint32_t index, uint64_t now_ns)
 	uint64_t due_ns =
 	    now_ns + config->retry_ns / CLIENT_TICKS_PER_RETRY + config->round_trip_ns;
 	if (quorum_count(c->slots[index].votes.voted | c->slots[index].objectors) >=
-		c->needed.quorum &&
-	    due_ns < c->ops.wheel.entries[index].due_ns)
-		wheel_arm(&c->ops.wheel, index, due_ns);
+	    c->needed.quorum)
+		client_slots_hurry(&c->ops, index, due_ns);
 }
 
 static void

@@ -235,13 +235,21 @@ is_answered(struct client *c, uint32_t index, const struct message *m, struct ma
 /*
  * Speculative Paxos, section 4.3: replies that differ call for a reconciliation. The leader is
  * asked once, and again after its own reply, for it may not have had the request before.
+ *
+ * A reply from before a rollback may arrive after its correction. Only a retry mends that, and it
+ * need not back off, since the replicas do answer.
  */
 static void
-dispute(struct client *c, uint32_t index, uint16_t replica, struct outbox *out)
+dispute(struct client *c, uint32_t index, uint16_t replica, uint64_t now_ns, struct outbox *out)
 {
 	replica_set leader = c->routes[0].primary;
 	bool asked = (c->sent[index] & SENT_DISPUTE) != 0 && leader != replica_bit(replica);
-	if (asked || !alike_differs(&c->alike, index, replica))
+	if (!alike_differs(&c->alike, index, replica))
+		return;
+	uint64_t retry_ns = c->ops.config.retry_ns + CLIENT_PATIENCE * c->ops.latency_ns;
+	if ((c->sent[index] & SENT_AGAIN) != 0)
+		client_slots_hurry(&c->ops, index, now_ns + retry_ns);
+	if (asked)
 		return;
 	c->sent[index] |= SENT_DISPUTE;
 	ask(c, index, c->sent[index], leader, out);
@@ -259,7 +267,7 @@ on_reply(struct client *c, const struct event *event, bool sequenced, struct out
 	bool lost = m->header->type == MESSAGE_REPLY_LOST;
 	if (sequenced && !lost && !is_answered(c, index, m, &answer)) {
 		if (c->speculative)
-			dispute(c, index, m->header->sender, out);
+			dispute(c, index, m->header->sender, event->now_ns, out);
 		return;
 	}
 	if (sequenced && c->credit < c->ops.config.slots_count)

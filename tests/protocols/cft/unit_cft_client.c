@@ -5,6 +5,7 @@
  */
 #include "tests/protocols/unreplicated/unreplicated_rig.h"
 
+#include "protocols/cft/reply.h"
 #include "protocols/common/wire.h"
 
 enum { ALL = 7, FIRST_SLOT = 12 }; /* of instance 0 of 4 */
@@ -126,7 +127,44 @@ a_refused_read_is_ordered_at_once(void)
 	rig_close(client);
 }
 
+static void
+speculate(uint16_t replica, uint64_t slot, uint64_t now_ns)
+{
+	const struct cft_mark mark = {.slot = slot};
+	struct message_header *h = incoming(client, MESSAGE_REPLY, PROOF_MAC, sizeof(mark));
+	h->instance = FIRST_SLOT;
+	h->seq = 1;
+	h->sender = replica;
+	memcpy(h + 1, &mark, sizeof(mark));
+	CU_ASSERT_EQUAL(arrive(client, now_ns), VERDICT_STEP);
+}
+
+static void
+differing_replies_end_the_backoff(void)
+{
+	struct protocol_config config = defaults;
+	uint64_t now_ns = 0;
+	config.replicas_count = 3;
+	config.sequencers_count = 1;
+	config.slot_first = 10;
+	rig_open(client, &specpaxos_client, &config);
+	ask(FIRST_SLOT, false, 0);
+	for (uint32_t i = 0; i < 8; i++) {
+		client->out.sends_count = 0;
+		now_ns = wait();
+	}
+	speculate(1, 5, now_ns);
+	speculate(1, 3, now_ns); /* from before its rollback */
+	speculate(2, 5, now_ns);
+	speculate(0, 5, now_ns);
+	CU_ASSERT_EQUAL(client->out.completions_count, 0);
+	client->out.sends_count = 0;
+	CU_ASSERT(wait() <= now_ns + 2 * config.retry_ns);
+	rig_close(client);
+}
+
 static const struct unit_story stories[] = {
+    {"differing replies end the backoff", differing_replies_end_the_backoff},
     {"a refused read is ordered at once", a_refused_read_is_ordered_at_once},
     {"the primary is asked", the_primary_is_asked},
     {"all are asked later", all_are_asked_later},

@@ -5,6 +5,7 @@
 enum {
 	COVERAGE_PART = 8, /* of a round trip: the longest wait for more tips */
 	FAST_WAIT_MIN_NS = 250000,
+	FAST_MISSES_MAX = 4, /* in a row; then a leader stops waiting for the last votes */
 };
 
 static uint32_t
@@ -224,7 +225,8 @@ confirm_plan(const struct autobahn *r, struct instance *in, replica_set voters)
 {
 	uint64_t wait_ns = max_u64(r->me.now_ns - in->proposed_ns, FAST_WAIT_MIN_NS);
 	wait_ns = min_u64(wait_ns, fetch_wait_ns(&r->me, 2));
-	if (r->me.config.settings[AUTOBAHN_SET_FAST] == 0 || (skipped_of(r) & ~voters) != 0)
+	if (r->me.config.settings[AUTOBAHN_SET_FAST] == 0 || (skipped_of(r) & ~voters) != 0 ||
+	    r->fast_misses >= FAST_MISSES_MAX)
 		wait_ns = 0;
 	if (set_count(voters) >= r->me.quorum)
 		in->confirm_ns = min_u64(in->confirm_ns, r->me.now_ns + wait_ns);
@@ -248,6 +250,7 @@ autobahn_on_vote(struct autobahn *r, const struct message *m, struct outbox *out
 	if (commits &&
 	    tally_certify(&r->me, tally, &head, acks ? r->me.quorum : fast_quorum(r), &r->made)) {
 		struct value *decided = &r->decided[in->slot % r->decided_count];
+		r->fast_misses = acks ? min_u32(r->fast_misses + 1, FAST_MISSES_MAX) : 0;
 		certificate_write(r, decided, v);
 		autobahn_value_send(r, AUTOBAHN_COMMIT, decided, member_others(&r->me), out);
 		on_decided(r, decided, out);

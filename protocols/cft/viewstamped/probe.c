@@ -56,6 +56,10 @@ vr_probe_on_message(struct vr *r, const struct event *event, struct outbox *out)
 	case PROBE_KEPT:
 		if (probe.value == r->apply.fetching)
 			r->confirmed_ns = r->me.now_ns;
+		if (probe.value == r->cancelled) {
+			r->cancelled = 0;
+			r->premature++;
+		}
 		break;
 	case PROBE_RENEW:
 		vr_lives_on_renewal(r, m->header->sender, probe, out);

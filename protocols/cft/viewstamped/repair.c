@@ -220,13 +220,14 @@ vr_repair_on_checkpoint(struct vr *r, const struct message *m, struct outbox *ou
 
 /*
  * The only replica with the state may be gone, and the others may need this one to reach that state
- * at all. Then it returns to its own checkpoint, and takes part with the log that it has.
+ * at all. Then it returns to its own checkpoint, and takes part with the log that it has. The
+ * wait grows where confirmations are only late, for instance behind the state's own blocks.
  */
 static void
 transfer_tick(struct vr *r, struct outbox *out)
 {
-	uint64_t wait_ns =
-	    r->me.config.view_timeout_ns * (vr_view_is_doubted(r) ? 1 : ORPHAN_TIMEOUTS);
+	uint32_t timeouts = max_u32(vr_view_is_doubted(r) ? 1 : ORPHAN_TIMEOUTS, r->premature);
+	uint64_t wait_ns = timeouts * r->me.config.view_timeout_ns;
 	if (r->me.now_ns - r->confirmed_ns < wait_ns || r->stranded || !RULE(VR_TRANSFER_ENDLESS)) {
 		uint64_t seq = (r->stranded ? r->apply.fetching : r->log.committed) + 1;
 		fetch_say(r, (struct progress_range){seq, 0}, r->me.everybody, out);
@@ -234,6 +235,7 @@ transfer_tick(struct vr *r, struct outbox *out)
 	}
 	outbox_note(out, "stops fetching checkpoint %lu: no replica in reach keeps it",
 	    r->apply.fetching, 0, 0);
+	r->cancelled = r->apply.fetching;
 	transfer_to(r, NULL, out);
 }
 
@@ -262,6 +264,8 @@ vr_repair_on_state(struct vr *r, const struct moved *moved, struct outbox *out)
 		     moved->seq > r->apply.executed;
 	/* Where it stepped back to is committed, but not yet what the journal begins with. */
 	apply_moved(&r->apply, moved, undoing == 0 || moved->seq >= undoing);
+	if (moved->done && moved->seq > r->log.committed)
+		r->premature = 0;
 	if (moved->seq > r->log.committed || skips)
 		r->log.first = moved->seq + 1;
 	r->log.committed = max_u64(r->log.committed, moved->seq);

@@ -185,6 +185,8 @@ struct vr {
 	bool say_due; /* it has to say where it stands in a view change, or in its recovery */
 
 	uint64_t confirmed_ns; /* when some replica was last known to keep apply.fetching */
+	uint64_t cancelled;    /* the checkpoint whose transfer was last given up, or 0 */
+	uint32_t premature;    /* cancellations that a late confirmation has proved wrong */
 
 	/* Only where replicas execute ahead of the commit-number. */
 	uint64_t exact;	  /* up to here the log is known to be the leader's */
@@ -395,7 +397,7 @@ bool vr_view_is_doubted(const struct vr *r);
 void vr_view_on_frontier(struct vr *r, uint64_t frontier);
 /* The primary's log reaches `last`. If nothing was waiting, the view's timer starts now. */
 void vr_view_on_heard(struct vr *r, uint64_t last);
-/* A message shows that a later view has begun: its primary is asked for the log. */
+/* Asks the primary of a later view for its log, or tells that of an earlier one to follow. */
 void vr_view_ask(struct vr *r, uint64_t view, uint16_t whom, struct outbox *out);
 /* This replica wants the next view: others hear of it until it has moved on. */
 void vr_view_want(struct vr *r, struct outbox *out);

@@ -458,7 +458,10 @@ vr_view_on_change(struct vr *r, const struct message *m, struct outbox *out)
 void
 vr_view_ask(struct vr *r, uint64_t view, uint16_t whom, struct outbox *out)
 {
-	struct word word = {.type = VR_START_VIEW_CHANGE, .view = view};
+	struct word_note note = {.life = r->lives[r->me.config.self],
+	    .left = r->active && view == r->me.view ? view : 0};
+	struct word word = {
+	    .type = VR_START_VIEW_CHANGE, .view = view, .digest32 = (const uint8_t *)&note};
 	if (r->lost || (r->asked_ns != 0 && r->me.now_ns - r->asked_ns < r->tick_ns))
 		return;
 	r->asked_ns = r->me.now_ns;

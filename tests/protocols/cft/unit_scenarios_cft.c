@@ -2,6 +2,8 @@
 /* Scenarios that several crash-tolerant modes share. Three replicas and two client nodes. */
 #include "tests/support/scenario_rig.h"
 
+#include "protocols/cft/viewstamped/wire.h"
+
 #define SEQUENCER (1ull << 5)
 
 static bool
@@ -95,7 +97,58 @@ journal_full(void)
 	scenario_tell(&s);
 }
 
+static bool
+many_answers(struct sim *sim)
+{
+	return sim->oracle.answered >= 100;
+}
+
+/* Otherwise its instance stays behind, and holds up a sibling that this replica leads. */
+static void
+backup_tells_deposed_primary(void)
+{
+	const struct scenario s = {.id = "deposed",
+	    .story = "a deposed primary hears only a backup, which has nothing to complain of",
+	    .mode = "vr",
+	    .rules = {
+		{.when = many_answers},
+		{.to = R(0), .until = 1, .act = SCENARIO_DROP},
+		{.from = R(1), .to = R(0), .after = 1, .act = SCENARIO_DROP},
+		{.type = VR_DO_VIEW_CHANGE, .from = R(0)},
+	    }};
+	scenario_tell(&s);
+}
+
+static void
+slow_transfer_ends(void)
+{
+	const struct scenario s = {.id = "slow transfer",
+	    .story = "the quorum needs a laggard, whose link stalls for five timeouts at a time",
+	    .mode = "vr",
+	    .operations = 110,
+	    .answered_ns = 30000 * MS,
+	    .views_max = 100,
+	    .timeouts_max = 1500,
+	    .lost = R(1),
+	    .rules = {
+		{.when = many_answers,
+		    .lasting = true,
+		    .act = SCENARIO_FAULT,
+		    .fault = {.kind = FAULT_CRASH, .from = R(1)}},
+		{.to = R(2), .until = 1, .act = SCENARIO_DROP},
+		{.after = 1,
+		    .every_ns = 100 * MS + 1000,
+		    .times = 1000,
+		    .lasting = true,
+		    .act = SCENARIO_FAULT,
+		    .fault = {.kind = FAULT_CLOG, .from = R(0), .to = R(2), .end_ns = 100 * MS}},
+	    }};
+	scenario_tell(&s);
+}
+
 static const struct unit_story stories[] = {
+    STORY(backup_tells_deposed_primary),
+    STORY(slow_transfer_ends),
     STORY(batch_lowered),
     STORY(journal_full),
 };

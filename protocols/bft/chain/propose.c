@@ -20,6 +20,7 @@ enum {
 	COMMIT_VIEWS = 4, /* good views in a row that show every replica a commit */
 	FINAL_PACES = 2,  /* usual views that final votes may take beside a round trip, ... */
 	FINAL_TICKS = 3,  /* ... but so many ticks at most */
+	ROOM_TICKS = 2,	  /* how long a leader waits for room, beside a round trip */
 	SURPLUS_VIEWS = 4, /* how far ahead surplus requests go: further than propose_hint() */
 	LULL_PART = 4, /* of a view: so long do no requests come, where no more are on their way */
 };
@@ -424,6 +425,22 @@ has_payload(const struct chain *r)
 	return has_lanes(r) ? r->lanes.fresh[false] != 0 : r->requests.pool.unordered > 0;
 }
 
+/*
+ * Empty blocks could take all the room that checkpoints and execution make, so an old request holds
+ * them up. The wait is short, since others may need a block to learn the commit.
+ */
+static uint64_t
+room_deadline(const struct chain *r)
+{
+	const struct protocol_config *config = &r->me.config;
+	bool comes = r->committed >= stable_height(r) + r->interval ||
+		     r->committed - r->executed >= config->window;
+	if (!comes || has_lanes(r) || !has_payload(r) ||
+	    r->me.now_ns - requests_oldest_ns(&r->requests) < config->view_timeout_ns)
+		return 0;
+	return r->timer_ns + ROOM_TICKS * r->tick_ns + config->round_trip_ns;
+}
+
 /* The number of requests or tips for the next block, and their bytes. */
 static uint32_t
 payload_measure(struct chain *r, uint32_t *size)
@@ -453,6 +470,7 @@ propose_deadline(const struct chain *r)
 		    held_ns, batcher_deadline(&r->requests, max_u64(lead_ns, partial_deadline(r))));
 	if (!tail_waits(r) || waits_for_room(r))
 		return TIME_NEVER;
+	held_ns = max_u64(held_ns, room_deadline(r));
 	return max_u64(held_ns, max_u64(lead_ns, empty_deadline(r)));
 }
 

@@ -248,7 +248,56 @@ leader_counts_batches_as_its_voters_do(void)
 	tell(&s, false);
 }
 
+/* Replica 0 claims to recover, and to need one more QC. It keeps its own turns going, too. */
+static void
+help_request(struct scenario_letter *l)
+{
+	const struct chain_status status = {.nonce = 1};
+	machine(l->sim, 0, 0)->push_to = UINT32_MAX;
+	l->letter->header->type = CHAIN_STATUS;
+	l->letter->header->seq = UINT32_MAX;
+	memcpy(l->letter->body, &status, sizeof(status));
+	l->letter->body_size = sizeof(status);
+}
+
+/* An interval of 8 is the control. */
+static void
+help_for_a_liar_leaves_room(void)
+{
+	for (uint32_t interval = 1; interval <= 8; interval *= 8) {
+		const struct scenario s = {.mode = "hotstuff",
+		    .clients = 1,
+		    .window = 1,
+		    .operations = 6,
+		    .horizon_ns = 10 * MS,
+		    .answered_ns = 150 * TIMEOUT_NS,
+		    .views_max = 100000,
+		    .faulty = R(0),
+		    .lost = R(0),
+		    .settings = {.checkpoint_interval = interval, .view_timeout_ns = TIMEOUT_NS},
+		    .rules = {
+			{.every_ns = TIMEOUT_NS / 128,
+			    .times = UINT32_MAX,
+			    .lasting = true,
+			    .act = SCENARIO_FORGE,
+			    .fault = {.from = R(0), .to = REPLICAS & ~R(0)},
+			    .mutate = help_request},
+			{.type = BFT_CHECKPOINT,
+			    .lasting = true,
+			    .act = SCENARIO_DELAY,
+			    .amount = TIMEOUT_NS / 32},
+		    }};
+		struct sim_report report;
+		leaders_stay = false;
+		scenario_run(&s, 1, NULL, &report);
+		CU_ASSERT_FALSE(report.failed);
+		if (report.failed)
+			printf("\n    K = %u: %s\n", interval, report.violation);
+	}
+}
+
 static const struct unit_story stories[] = {
+    STORY(help_for_a_liar_leaves_room),
     STORY(fillers_do_not_keep_a_sibling_waiting),
     STORY(leader_does_not_outrun_timeouts),
     STORY(leader_does_not_hide_behind_a_sibling),

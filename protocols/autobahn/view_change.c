@@ -82,7 +82,11 @@ is_hopeless(const struct autobahn *r, const struct instance *in)
 		return true;
 	if (in->proposal.view == in->view && justified && !in->mandate.bound && !in->timely)
 		return true;
-	return in->timeouts[leader].header.view >= in->view || set_has(skipped_of(r), leader);
+	/* A liar can make each correct leader look slow to another replica. */
+	replica_set skipped = skipped_of(r);
+	if (views_failed(r, in) > r->me.config.faults)
+		skipped &= r->absent | r->heartbeat.slow;
+	return in->timeouts[leader].header.view >= in->view || set_has(skipped, leader);
 }
 
 uint64_t

@@ -348,6 +348,65 @@ optimism_backs_off(void)
 	return wary_timeouts() == 1;
 }
 
+/* All are present, and the liar asks for the slots up to `floor`. */
+static void
+statuses_give(uint64_t floor)
+{
+	for (uint32_t i = 1; i < N; i++) {
+		const struct autobahn_status status = {.floor = i == LIAR ? floor : 0};
+		const struct draft draft = {
+		    .type = AUTOBAHN_STATUS, .body_size = sizeof(status), .body = &status};
+		give((uint16_t)i, draft, 0);
+	}
+}
+
+/* Replica 1 is asked for each of its slots half a timeout later than this one. */
+static void
+leader_frame(void)
+{
+	rig.interval = 1024;
+	boot(false);
+	r->me.config.view_timeout_ns = 10ULL * TIMEOUT_NS; /* well above the slack for busy hosts */
+	for (uint64_t slot = 1; slot <= 5ULL * N; slot++) {
+		statuses_give(slot);
+		time_pass(slot % N == 1 ? 5ULL * TIMEOUT_NS : 0);
+		commit(slot, tip(0, 'x'));
+	}
+	time_pass(TIMEOUT_NS);
+	CU_ASSERT(r->slow == replica_bit(1));
+}
+
+/* The others may each skip another correct leader. */
+static bool
+framed_leader_gets_a_later_view(void)
+{
+	const struct draft timeout = {.type = AUTOBAHN_TIMEOUT,
+	    .proof = PROVEN_BY(PROOF_SIGNATURE),
+	    .body_size = sizeof(struct autobahn_report),
+	    .view = 6ULL * N,
+	    .seq = 5ULL * N + 1};
+	leader_frame();
+	for (uint32_t i = 1; i < N; i++)
+		give((uint16_t)i, timeout, 0);
+	CU_ASSERT_EQUAL(r->view, timeout.view + 1);
+	return rig.sent[AUTOBAHN_TIMEOUT].header.view == timeout.view;
+}
+
+/* Only liars get their views, and commit cuts without the tip. */
+static bool
+starved_lane_suspends_verdicts(void)
+{
+	leader_frame();
+	batch(2, 1, "-a");
+	tip_give(1, LANES_VOTE, (struct lanes_tip){.position = 1, .lane = 2, .digest32 = {'a'}});
+	for (uint32_t i = 0; i < 6; i++) {
+		statuses_give(0);
+		time_pass(5ULL * TIMEOUT_NS);
+		commit(r->committed + 1, tip(0, 'x'));
+	}
+	return r->slow == 0;
+}
+
 /* ---- Lanes --------------------------------------------------------------------------------- */
 
 static bool
@@ -652,6 +711,8 @@ agreement(void)
 	RULE_TELL(no_vote_without_memory, AUTOBAHN_AMNESIA);
 	RULE_TELL(future_time_is_refused, BFT_TIME_AHEAD);
 	CU_ASSERT(holds(optimism_backs_off, BFT_RIGHT));
+	CU_ASSERT(holds(framed_leader_gets_a_later_view, BFT_RIGHT));
+	CU_ASSERT(holds(starved_lane_suspends_verdicts, BFT_RIGHT));
 	CU_ASSERT(holds(reported_certificate_is_shown, BFT_RIGHT));
 }
 

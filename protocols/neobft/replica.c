@@ -345,6 +345,7 @@ const struct machine neobft_replica = {
     .deliveries_per_step = NEOBFT_BUNDLES_MAX + 4,
     .keeps_per_step = NEOBFT_KEEPS_PER_STEP,
     .slots_spare = slots_spare,
+    .restates_rivals = true, /* or six intervals that only the sequencer has vouched for */
     .claims_per_message = claims_per_message,
     .message_size_max = message_size_max,
     .proposal_head_size = proposal_head_size,

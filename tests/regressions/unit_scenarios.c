@@ -3,6 +3,7 @@
 #include "tests/protocols/minbft/minbft_statements.h"
 
 #include "engine/api/client_slots.h"
+#include "protocols/cft/viewstamped/wire.h"
 #include "protocols/pbft/pbft.h"
 
 #define DAY_US UINT64_C(86400000000)
@@ -188,12 +189,55 @@ static const struct scenario pbft_fetch_from_equivocator_scenario = {
 	},
 };
 
+static bool
+complaint_judge(struct sim *sim, const struct message_header *h, uint16_t to)
+{
+	(void)to;
+	if (h->view != 7) {
+		since_ns = 0;
+		return false;
+	}
+	since_ns = since_ns != 0 ? since_ns : sim->now_ns;
+	if (sim->now_ns - since_ns > FUTILE_TIMEOUTS * sim->options.view_timeout_ns)
+		sim_fail(sim, "service: nobody joins a complaint");
+	return true;
+}
+
+static const struct scenario vr_stale_complaint_scenario = {
+    .id = "complaint",
+    .story = "after many failed views the primary dies, and only one backup has a request",
+    .mode = "vr",
+    .clients = 1,
+    .operations = 6,
+    .horizon_ns = 20000 * MS,
+    .lost = R(0),
+    .rules =
+	{
+	    {.type = VR_START_VIEW, .view = SCENARIO_IS(6)},
+	    {.type = VR_PREPARE_OK, .until = 1, .act = SCENARIO_DROP},
+	    {.type = MESSAGE_REPLY, .from = R(0), .times = 1},
+	    {.type = VR_PREPARE, .from = R(0), .after = 3, .act = SCENARIO_DROP},
+	    {.after = 4,
+		.lasting = true,
+		.act = SCENARIO_FAULT,
+		.fault = {.kind = FAULT_CRASH, .from = R(0)}},
+	    {.type = MESSAGE_REQUEST,
+		.to = R(2),
+		.after = 3,
+		.lasting = true,
+		.act = SCENARIO_DROP},
+	    {.type = VR_START_VIEW_CHANGE, .from = R(1), .like = complaint_judge},
+	},
+};
+
+TELL(vr_stale_complaint)
 TELL(pbft_fetch_from_equivocator)
 TELL(minbft_wrong_clock_after_outage)
 TELL(minbft_primary_far_behind)
 TELL(neobft_retries_reach_each_sequencer)
 
 static const struct unit_story stories[] = {
+    STORY(vr_stale_complaint),
     STORY(pbft_fetch_from_equivocator),
     STORY(minbft_wrong_clock_after_outage),
     STORY(minbft_primary_far_behind),

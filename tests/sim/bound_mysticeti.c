@@ -345,6 +345,12 @@ timely_ns(struct sim_node *node, const struct mysticeti *r)
 	bool lossy = sim->liars == 0 && drops > *mark_at(sim, MARK_DROPS, node->index);
 	uint64_t until_ns = is_recovering(r) || lossy ? sim->now_ns : 0;
 	*mark_at(sim, MARK_DROPS, node->index) = drops;
+	for (replica_set left = lossy ? correct_of(sim) : 0; left != 0; left &= left - 1) {
+		if (!sim->nodes[set_first(left)].up)
+			continue;
+		const struct mysticeti *author = node_machine(&sim->nodes[set_first(left)], 0);
+		*mark_at(sim, MARK_LOSSY, set_first(left)) = author->own.round;
+	}
 	for (uint32_t i = 0; i < sim->active_count; i++) {
 		const struct fault *f = &sim->schedule.list[sim->active[i]];
 		bool delays = f->kind == FAULT_SLOW || f->kind == FAULT_JITTER ||

@@ -99,6 +99,18 @@ variants_draw(const struct sim_config *given, struct options *o, struct random *
 		o->instances = PICK(r, 1, 1, 1, 1, 2, 3);
 }
 
+/* A sequenced mode's log needs a slot for each client, or these wait for their timers. */
+static void
+interval_shrink(const struct options *given, struct options *o, struct random *r)
+{
+	uint32_t interval = PICK(r, 1, 1, 2, 3);
+	if (options_given(given, OPTION_CHECKPOINT_INTERVAL) ||
+	    options_given(given, OPTION_WINDOW) || (o->mode->sequenced && o->clients > interval))
+		return;
+	o->checkpoint_interval = interval;
+	o->window = min_u32(o->window, interval);
+}
+
 /* The strategies come in turn: all with disks, then all without. */
 static const struct sim_config *
 attack_draw(struct sim_config *config, struct random *r)
@@ -174,6 +186,8 @@ search_configure(const struct sim_config *given)
 		variants_draw(given, o, &r);
 	/* Then every batch has an outline, whose bodies liars can change. */
 	config.timed |= lies && config.benchmark && PICK(&r, 0, 1, 1);
+	if (cheap && !least && random_below(&r, 12) == 0)
+		interval_shrink(&given->options, o, &r);
 	if (given->drive != NULL)
 		config.drive = given->drive;
 	return &config;

@@ -81,8 +81,8 @@ vr_order_follows(struct vr *r, const struct message_header *h, struct outbox *ou
 	if (h->view > r->me.view || (h->view == r->me.view && !r->active && !r->take.active))
 		vr_view_ask(r, h->view, h->sender, out);
 	bool backup = r->active && !vr_leads(r);
-	/* A deposed primary may never hear from its successor, and it runs no timer. */
-	if (backup && h->view < r->me.view)
+	/* A deposed primary without requests runs no timer, and would hold up its siblings. */
+	if (backup && h->view < r->me.view && r->me.config.instances_count > 1)
 		vr_view_ask(r, r->me.view, h->sender, out);
 	return backup && h->view == r->me.view;
 }

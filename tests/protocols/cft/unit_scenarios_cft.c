@@ -110,6 +110,7 @@ backup_tells_deposed_primary(void)
 	const struct scenario s = {.id = "deposed",
 	    .story = "a deposed primary hears only a backup, which has nothing to complain of",
 	    .mode = "vr",
+	    .instances = 2,
 	    .rules = {
 		{.when = many_answers},
 		{.to = R(0), .until = 1, .act = SCENARIO_DROP},

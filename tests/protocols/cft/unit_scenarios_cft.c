@@ -136,7 +136,7 @@ slow_transfer_ends(void)
 		    .lasting = true,
 		    .act = SCENARIO_FAULT,
 		    .fault = {.kind = FAULT_CRASH, .from = R(1)}},
-		{.to = R(2), .until = 1, .act = SCENARIO_DROP},
+		{.to = R(2), .until = 1, .lasting = true, .act = SCENARIO_DROP},
 		{.after = 1,
 		    .every_ns = 100 * MS + 1000,
 		    .times = 1000,

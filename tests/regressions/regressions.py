@@ -8,7 +8,7 @@ The fields of a case in cases.toml:
     faulty       what replaces it when a program of this directory runs with OSKR_UNFIXED=CASE
     failure      part of the message with which the run must then fail
     run, seed    the simulator's options
-    faults       its schedule, if the seed is not to draw one
+    faults       its schedule, if the seed is not to draw one; a long one is in schedules/
     suite        instead of these three: unit_SUITE.c has a story with the name of the case
 
 A change to a protocol or to the simulator can move a seed away from its fault. Then give SEEDS to
@@ -44,8 +44,10 @@ def run(folder, name, seed, unfixed):
     case = CASES[name]
     command = [Path(folder).resolve() / f"{case.get('suite', 'sim')}-unfixed"]
     script = ""
-    if "faults" in case:
-        script = f"arguments {case['run']} --seed {seed}\n{case['faults']}"
+    file = Path(__file__).with_name("schedules") / f"{name}.schedule"
+    faults = file.read_text(encoding="utf-8") if file.exists() else case.get("faults")
+    if faults is not None:
+        script = f"arguments {case['run']} --seed {seed}\n{faults}"
         command += ["--replay", "/dev/stdin", "--no-shrink"]
     elif "run" in case:
         command += [*case["run"].split(), "--seed", str(seed), "--no-shrink"]

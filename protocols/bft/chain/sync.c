@@ -100,6 +100,9 @@ sync_on_status(struct chain *r, const struct message *m)
 	if (!r->silent && needs_another_commit(r, m->header->sender, &status) &&
 	    r->me.now_ns - r->push_ns >= r->tick_ns / 4)
 		recover_help(r, r->view);
+	/* This needs no answer, so it counts even if a replay has taken the peer's turn. */
+	if (!r->silent && status.nonce == 0 && has_siblings(r) && m->header->seq > r->followed)
+		r->followed = min_u64(m->header->seq, r->committed);
 	struct question q = {
 	    .number = status.nonce != 0 ? status.high : 0, .busy = (r->answers & bit) != 0};
 	/* One that lost its memory, too, has nothing to show. */
@@ -111,11 +114,8 @@ sync_on_status(struct chain *r, const struct message *m)
 	p->status_view = p->refused ? 0 : m->header->view;
 	p->refused = false;
 	r->answers |= bit;
-	uint64_t seq = m->header->seq;
-	if (p->status.nonce != 0 || !has_siblings(r))
-		recover_help(r, seq);
-	else if (seq > r->followed)
-		r->followed = seq < r->committed ? seq : r->committed;
+	if (status.nonce != 0 || !has_siblings(r))
+		recover_help(r, m->header->seq);
 }
 
 bool

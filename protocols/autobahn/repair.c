@@ -3,7 +3,7 @@
 #include "protocols/autobahn/replica.h"
 #include "protocols/bft/questions.h"
 
-enum { STATUS_TICKS = 4, FETCH_SLOTS = 32, STARVED_TICKS = 2 * LANES_TICKS };
+enum { STATUS_TICKS = 4, FETCH_SLOTS = 32 };
 
 static struct column
 commits_of_peers(const struct autobahn *r)
@@ -18,17 +18,6 @@ is_deaf(const struct autobahn *r)
 	replica_set heard = column_at_least(COLUMN_OF(r->peers, tick, r->me.config.replicas_count),
 	    r->tick - min_u64(r->tick, 2ULL * LANES_TICKS));
 	return set_count(heard | replica_bit(r->me.config.self)) < r->me.quorum;
-}
-
-/* Verdicts that differ between replicas may leave all slots to liars. */
-static bool
-is_starved(const struct autobahn *r)
-{
-	for (replica_set rest = r->lanes.pending; rest != 0; rest &= rest - 1) {
-		if (r->lanes.of[set_first(rest)].stuck_ticks > STARVED_TICKS)
-			return true;
-	}
-	return false;
 }
 
 static void
@@ -63,7 +52,8 @@ autobahn_tick(struct autobahn *r, struct outbox *out)
 	/* A liar can make others look slow. At most f are skipped, so the latest verdicts count. */
 	struct column ends = COLUMN_OF(r->peers, slow_ns, config->replicas_count);
 	uint64_t past_ns = column_reached_by(ends, quorum_weak(config->faults));
-	r->slow = is_starved(r) ? 0 : column_at_least(ends, max_u64(past_ns, r->me.now_ns) + 1);
+	r->starved = lanes_are_starved(&r->lanes);
+	r->slow = r->starved ? 0 : column_at_least(ends, max_u64(past_ns, r->me.now_ns) + 1);
 	heartbeat_tick(&r->heartbeat,
 	    &(struct heartbeat_status){0, r->recovering, r->committed != r->tick_committed}, out);
 	r->tick_committed = r->committed;

@@ -104,6 +104,7 @@ struct autobahn {
 	struct autobahn_peer *peers;
 	replica_set absent; /* silent for a view timeout, recovering, or about to stop */
 	replica_set slow;   /* leaders whose `slow_ns` has not passed */
+	bool starved;	    /* at the last tick; then only the absent are skipped */
 	replica_set serving;
 	struct fetcher fetcher;
 	struct fetch_want want;
@@ -152,7 +153,7 @@ views_failed(const struct autobahn *r, const struct instance *in)
 static inline replica_set
 skipped_of(const struct autobahn *r)
 {
-	replica_set set = r->absent | r->heartbeat.slow;
+	replica_set set = r->absent | (r->starved ? 0 : r->heartbeat.slow);
 	if (set_count(set | r->slow) <= r->me.config.faults)
 		return set | r->slow;
 	set = set_count(set) <= r->me.config.faults ? set : r->absent;

@@ -85,7 +85,7 @@ is_hopeless(const struct autobahn *r, const struct instance *in)
 	/* A liar can make each correct leader look slow to another replica. */
 	replica_set skipped = skipped_of(r);
 	if (views_failed(r, in) > r->me.config.faults)
-		skipped &= r->absent | r->heartbeat.slow;
+		skipped &= r->absent;
 	return in->timeouts[leader].header.view >= in->view || set_has(skipped, leader);
 }
 

@@ -269,6 +269,9 @@ height_wanted(const struct chain *r)
 void
 pacemaker_on_commit(struct chain *r)
 {
+	/* Liars may let only their own views succeed, with cuts that leave the others out. */
+	if (has_lanes(r) && lanes_are_starved(&r->lanes))
+		return;
 	uint64_t wanted = height_wanted(r);
 	if (wanted > r->wanted) {
 		r->barren = 0;

@@ -425,6 +425,19 @@ has_payload(const struct chain *r)
 	return has_lanes(r) ? r->lanes.fresh[false] != 0 : r->requests.pool.unordered > 0;
 }
 
+static bool
+payload_is_old(const struct chain *r)
+{
+	if (!has_lanes(r))
+		return r->me.now_ns - requests_oldest_ns(&r->requests) >=
+		       r->me.config.view_timeout_ns;
+	for (replica_set rest = r->lanes.fresh[false]; rest != 0; rest &= rest - 1) {
+		if (r->lanes.of[set_first(rest)].stuck_ticks >= LANES_TICKS)
+			return true;
+	}
+	return false;
+}
+
 /*
  * Empty blocks could take all the room that checkpoints and execution make, so an old request holds
  * them up. The wait is short, since others may need a block to learn the commit.
@@ -435,8 +448,7 @@ room_deadline(const struct chain *r)
 	const struct protocol_config *config = &r->me.config;
 	bool comes = r->committed >= stable_height(r) + r->interval ||
 		     r->committed - r->executed >= config->window;
-	if (!comes || has_lanes(r) || !has_payload(r) ||
-	    r->me.now_ns - requests_oldest_ns(&r->requests) < config->view_timeout_ns)
+	if (!comes || !has_payload(r) || !payload_is_old(r))
 		return 0;
 	return r->timer_ns + ROOM_TICKS * r->tick_ns + config->round_trip_ns;
 }

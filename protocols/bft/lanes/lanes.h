@@ -70,6 +70,8 @@ struct data_lane {
 	struct lanes_tip needed;    /* its highest ancestor that is not chosen yet */
 	uint64_t rumoured;	    /* how far peers were at the last tick */
 	uint64_t target;	    /* missing batches up to here are fetched */
+	uint64_t due;		    /* a tip that was proven `due_ticks` ago */
+	uint32_t due_ticks;	    /* only its commit, or the loss of its proof, ends them */
 	uint32_t stuck_ticks;	    /* since the cursor moved, or the lane was idle */
 	uint16_t author;
 	bool flowing; /* the head has advanced without a fetch since the last tick */
@@ -234,6 +236,9 @@ void lanes_mark(struct lanes *l, struct lanes_cut cut);
 void lanes_requeue(struct lanes *l);
 /* The cut is committed, at whatever height. */
 void lanes_commit(struct lanes *l, struct lanes_cut cut);
+
+/* Has a proven tip waited for two view timeouts? Then other commits are no sign of progress. */
+bool lanes_are_starved(const struct lanes *l);
 
 /* Is it well formed? All other functions require that. */
 bool lanes_cut_fits(const struct lanes *l, struct lanes_cut cut);

@@ -8,6 +8,7 @@
 
 enum {
 	STATE_WAITS = 3,
+	STARVED_TICKS = 2 * LANES_TICKS,
 	REPEAT_TICKS = 4,		/* between two votes for a lane that has just stopped */
 	FORGET_TICKS = 2 * LANES_TICKS, /* until votes that have led nowhere must be repeated */
 };
@@ -30,9 +31,25 @@ rumour_of(const struct lanes *l, struct data_lane *lane)
 	return is_in_window(l, lane, lane->committed) ? max_u64(highest, lane->committed) : highest;
 }
 
+bool
+lanes_are_starved(const struct lanes *l)
+{
+	for (replica_set rest = l->pending; rest != 0; rest &= rest - 1) {
+		const struct data_lane *lane = &l->of[set_first(rest)];
+		if (lane->due > lane->committed && lane->due_ticks > STARVED_TICKS)
+			return true;
+	}
+	return false;
+}
+
 static void
 lane_tick(struct lanes *l, struct data_lane *lane)
 {
+	lane->due_ticks++;
+	if (lane->due <= lane->committed || !set_has(l->pending, lane->author)) {
+		lane->due = lanes_offer(l, lane, false);
+		lane->due_ticks = 0;
+	}
 	bool resets = set_has(lane->resetters, l->me->config.self);
 	bool waits = lane->head > lane->cursor || resets;
 	lane->stuck_ticks = waits || lane->ahead != 0 ? lane->stuck_ticks + 1 : 0;

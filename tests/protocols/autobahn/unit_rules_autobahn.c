@@ -407,6 +407,24 @@ starved_lane_suspends_verdicts(void)
 	return r->slow == 0;
 }
 
+/* The report may be a replay from long ago. */
+static bool
+slow_disk_gets_a_later_view(void)
+{
+	enum { FLAG_SLOW = 4 };
+	const struct draft timeout = {.type = AUTOBAHN_TIMEOUT,
+	    .proof = PROVEN_BY(PROOF_SIGNATURE),
+	    .body_size = sizeof(struct autobahn_report),
+	    .view = N,
+	    .seq = 1};
+	give(1, (struct draft){.type = AUTOBAHN_HEARTBEAT, .view = FLAG_SLOW}, 0);
+	CU_ASSERT(r->heartbeat.slow == replica_bit(1));
+	for (uint32_t i = 1; i < N; i++)
+		give((uint16_t)i, timeout, 0);
+	CU_ASSERT_EQUAL(r->view, timeout.view + 1);
+	return rig.sent[AUTOBAHN_TIMEOUT].header.view == timeout.view;
+}
+
 /* ---- Lanes --------------------------------------------------------------------------------- */
 
 static bool
@@ -713,6 +731,7 @@ agreement(void)
 	CU_ASSERT(holds(optimism_backs_off, BFT_RIGHT));
 	CU_ASSERT(holds(framed_leader_gets_a_later_view, BFT_RIGHT));
 	CU_ASSERT(holds(starved_lane_suspends_verdicts, BFT_RIGHT));
+	CU_ASSERT(holds(slow_disk_gets_a_later_view, BFT_RIGHT));
 	CU_ASSERT(holds(reported_certificate_is_shown, BFT_RIGHT));
 }
 

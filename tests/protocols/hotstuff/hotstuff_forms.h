@@ -11,12 +11,16 @@
 #include "tests/sim/sim_modes.h"
 
 static bool leaders_stay;
+static bool on_lanes;
 
 static bool
 forms_config_make(struct sim_config *config, const char *mode, uint32_t faults)
 {
 	bool ok = sim_config_make(config, mode, faults);
 	config->options.stable_leader = leaders_stay;
+	config->options.lanes = on_lanes;
+	if (on_lanes)
+		config->options.request_auth = AUTH_NONE;
 	return ok;
 }
 

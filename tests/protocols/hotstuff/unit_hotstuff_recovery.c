@@ -57,7 +57,30 @@ recovery_with_lanes_waits_for_a_commit(void)
 	}
 }
 
+static void
+starved_lane_keeps_failures(void)
+{
+	rig_open(1, false);
+	rig.config.lanes = true;
+	rig.config.request_proof = PROOF_NONE;
+	rig.config.checkpoint_interval = 32;
+	for (uint16_t i = 0; i < rig.config.replicas_count; i++)
+		rig_start(i, false);
+	struct chain *r = replica(0);
+	rig.lossy = 1ULL << CHAIN_PROPOSAL;
+	const struct draft request = {
+	    .type = MESSAGE_REQUEST, .proof = PROVEN_BY(PROOF_NONE), .seq = 1, .body_size = 8};
+	rig_give(0, packet_forge(CLIENT, request));
+	rig_wait(64);
+	CU_ASSERT_FATAL(r->lanes.pending != 0 && r->failures > 0 && r->barren > 0);
+	/* As if a liar had committed a cut without that tip. */
+	r->asked++;
+	pacemaker_on_commit(r);
+	CU_ASSERT(r->failures > 0 && r->barren > 0);
+}
+
 static const struct unit_story stories[] = {
+    {"a starved lane keeps the failures", starved_lane_keeps_failures},
     {"recovery with lanes waits for a commit", recovery_with_lanes_waits_for_a_commit},
     {"recovery waits for a stable checkpoint", recovery_waits_for_a_stable_checkpoint},
 };

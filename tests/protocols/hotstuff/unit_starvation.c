@@ -296,7 +296,16 @@ help_for_a_liar_leaves_room(void)
 	}
 }
 
+static void
+help_for_a_liar_leaves_room_for_cuts(void)
+{
+	on_lanes = true;
+	help_for_a_liar_leaves_room();
+	on_lanes = false;
+}
+
 static const struct unit_story stories[] = {
+    STORY(help_for_a_liar_leaves_room_for_cuts),
     STORY(help_for_a_liar_leaves_room),
     STORY(fillers_do_not_keep_a_sibling_waiting),
     STORY(leader_does_not_outrun_timeouts),

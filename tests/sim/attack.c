@@ -22,6 +22,8 @@ enum {
 	MANNER_SEEDS = 32, /* so many in a row are slow in the same way */
 	OUTAGE_SEEDS = 5,  /* in one of so many, a victim is cut off when the attack begins */
 	OUTAGE_TIMEOUTS = 2,
+	SLOW_WRITE_TIMEOUTS = 4,  /* in selfish_ending(), ... */
+	SLOW_WAIT_TIMEOUTS = 600, /* ... and how long two answers may take then */
 	UNSTABLE_TIMEOUTS = 4, /* for which the network loses the checkpoints for STRATEGY_FILL */
 	LAG_DELAYS = 24, /* the most by which the network delays a message under STRATEGY_READS */
 	CLIENT_KINDS = 1 << STRATEGY_MACS | 1 << STRATEGY_MACS_BACKUPS,
@@ -35,6 +37,7 @@ static struct {
 	enum attack_run run;
 	uint64_t baseline; /* operations of the run without the attack */
 	bool on;
+	bool selfish;		  /* liars ignore the proposals of correct leaders */
 	bool forging;		  /* what is being sent is the adversary's own */
 	uint64_t forged_later_ns; /* its extra delay */
 	uint64_t forged;	  /* requests */
@@ -196,6 +199,9 @@ on_message(void *self, struct sim *sim, struct sim_passage *p)
 		if ((link.from & s->faulty) != 0 && h->sender == p->from)
 			log_fill(sim, p);
 	}
+	if (attack.selfish && (link.to & s->faulty) != 0 && (link.from & s->faulty) == 0 &&
+	    h->type == s->traits->leader_type)
+		return false;
 	uint64_t delay_ns = strategy_delay_ns(s, link, h);
 	sim->report->faults[delay_ns == STRATEGY_DROPPED ? FAULT_SILENT : FAULT_LATE] +=
 	    delay_ns != 0;
@@ -316,6 +322,30 @@ outage_pass(struct sim *sim, replica_set victim)
 	(void)serve(sim, OUTAGE_TIMEOUTS);
 }
 
+/*
+ * Only the censors' views are quick, since the others need a replica with a slow disk. Timeouts
+ * must grow although requests are committed all the time.
+ */
+static void
+selfish_ending(struct sim *sim)
+{
+	const struct strategy *s = &attack.strategy;
+	const struct oracle_slot *censored = &sim->oracle.slots[s->censored];
+	uint64_t timeout_ns = sim->options.view_timeout_ns;
+	uint64_t end_ns = sim->now_ns + (SLOW_WAIT_TIMEOUTS + sim->config->grace) * timeout_ns;
+	uint64_t wanted = censored->count + 2;
+	attack.selfish = true;
+	sim_fault_add(sim, &(struct fault){.kind = FAULT_SLOW_DISK,
+			       .end_ns = end_ns,
+			       .from = s->victims & -s->victims,
+			       .amount = SLOW_WRITE_TIMEOUTS * timeout_ns});
+	while (censored->count < wanted) {
+		if (!sim_event(sim, end_ns))
+			sim_fail(sim, "service: only the views of censors succeed");
+	}
+	attack.selfish = false;
+}
+
 static void
 drive(struct sim *sim)
 {
@@ -346,6 +376,9 @@ drive(struct sim *sim)
 	if (is_robust(sim) && part * attacked < attack.baseline)
 		sim_fail(sim, "throughput: %" PRIu64 " %% of that without the attack",
 		    sim->report->throughput_percent);
+	if (strategy_has(s, STRATEGY_CENSOR) && sim->options.data != NULL && s->victims != 0 &&
+	    !sim->oracle.slots[s->censored].faulty)
+		selfish_ending(sim);
 	sim->operations = sim->oracle.asked;
 	sim->around.horizon_ns = sim->now_ns;
 }

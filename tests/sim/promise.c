@@ -220,7 +220,8 @@ oracle_sent(struct oracle *o, uint16_t node, const struct message_header *header
 	const struct protocol_traits *known = o->sim->config->protocol.known;
 	uint32_t type = (uint32_t)header->type - MESSAGE_PROTOCOL;
 	struct message m;
-	if (type >= 32 || header->sender != node)
+	/* A refused READ goes to a client, whose slot is in `instance`. */
+	if (type >= 32 || header->sender != node || header->type == BFT_READ)
 		return;
 	if (header->type == known->vote_type || header->type == known->leader_type)
 		view_note(o, node, header);

@@ -3,6 +3,7 @@
 #include "search_draw.h"
 
 #include "attack.h"
+#include "config/terms.h"
 #include "protocols/common/numbers.h"
 #include "search_moves.h"
 #include "search_rounds.h"
@@ -99,6 +100,15 @@ variants_draw(const struct sim_config *given, struct options *o, struct random *
 		o->instances = PICK(r, 1, 1, 1, 1, 2, 3);
 }
 
+static bool
+lanes_draw(const struct sim_config *config)
+{
+	struct options o = config->options;
+	struct config_error error;
+	o.lanes = true;
+	return !o.mode->lanes && random_mix(config->seed) % 10 == 0 && terms_lanes_fit(&o, &error);
+}
+
 /* A sequenced mode's log needs a slot for each client, or these wait for their timers. */
 static void
 interval_shrink(const struct options *given, struct options *o, struct random *r)
@@ -164,6 +174,7 @@ search_configure(const struct sim_config *given)
 	}
 	if (enumerates || (cheap && PICK(&r, 0, 1)))
 		option_set(o, OPTION_INSTANCES, &o->instances, 1);
+	o->lanes |= !least && lanes_draw(&config);
 	settings_draw(&config, &r);
 	config.audit_every = given->audit_every != 0 ? given->audit_every : AUDIT_EVERY;
 	config = *swarm_configure(&config);

@@ -29,6 +29,7 @@
 #include "protocols/bft/chain/replica.h"
 
 enum {
+	STARVED_TIMEOUTS = 2,
 	PACES_PER_TIMEOUT = 4, /* usual views that a timeout must span, or any failure doubles it */
 	PACES_PER_SUSPECT = 4, /* what a suspect's view may take: so many usual ones, ... */
 	SUSPECTS_PART_MIN = 256, /* ... and no less than this part of a timeout */
@@ -266,18 +267,47 @@ height_wanted(const struct chain *r)
 	return r->asked > followed ? r->asked : followed;
 }
 
+static bool
+awaits_execution(const struct chain *r, uint16_t client)
+{
+	for (uint64_t height = r->committed; height > r->executed; height--) {
+		const struct block *b = chain_at(r, height);
+		if (b == NULL)
+			return true;
+		struct batch_cursor cursor = batch_cursor(tree_batch(&r->tree, b), b->batch_size);
+		for (struct message m; batch_next(&cursor, &r->me.scope, &m);) {
+			if (m.header->sender == client)
+				return true;
+		}
+	}
+	return false;
+}
+
+/* The commits have left out the oldest request or tip for a long time. */
+static bool
+is_starved(const struct chain *r)
+{
+	const struct pool *pool = &r->requests.pool;
+	if (has_lanes(r))
+		return lanes_are_starved(&r->lanes);
+	return pool->first != 0 &&
+	       r->me.now_ns - r->requests.head_ns >
+		   STARVED_TIMEOUTS * r->me.config.view_timeout_ns &&
+	       !awaits_execution(r, pool_request(pool, pool->first - 1)->sender);
+}
+
 void
 pacemaker_on_commit(struct chain *r)
 {
-	/* Liars may let only their own views succeed, with cuts that leave the others out. */
-	if (has_lanes(r) && lanes_are_starved(&r->lanes))
+	r->lag_ns = r->me.now_ns;
+	/* Liars may let only their own views succeed, and censor in those. */
+	if (is_starved(r))
 		return;
 	uint64_t wanted = height_wanted(r);
 	if (wanted > r->wanted) {
 		r->barren = 0;
 		r->wanted = wanted;
 	}
-	r->lag_ns = r->me.now_ns;
 	/* An empty block does not show that the timeout suffices for one with requests. */
 	if (r->unserved > r->asked && r->requests.pool.count > 0)
 		return;

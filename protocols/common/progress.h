@@ -103,9 +103,11 @@ progress_ask(struct progress_gap *gap, const struct log *log, uint64_t seq)
 	if (seq <= gap->end &&
 	    me->now_ns - gap->asked_ns < me->config.view_timeout_ns / PROGRESS_RETRY_PART)
 		return false;
+	/* A retry asks for no more than is overdue: later entries may be what displaces those. */
+	uint64_t last = seq + progress_range_max(&me->config) - 1;
+	last = seq <= gap->end ? min_u64(last, gap->end) : last;
 	*gap = (struct progress_gap){seq, me->now_ns};
-	while (gap->end - seq + 1 < progress_range_max(&me->config) &&
-	       !log_is_staged(log, (struct log_id){gap->end + 1, me->view}))
+	while (gap->end < last && !log_is_staged(log, (struct log_id){gap->end + 1, me->view}))
 		gap->end++;
 	return true;
 }

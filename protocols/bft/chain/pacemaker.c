@@ -268,7 +268,7 @@ height_wanted(const struct chain *r)
 }
 
 static bool
-awaits_execution(const struct chain *r, uint16_t client)
+awaits_execution(const struct chain *r, const struct message_header *request)
 {
 	for (uint64_t height = r->committed; height > r->executed; height--) {
 		const struct block *b = chain_at(r, height);
@@ -276,7 +276,7 @@ awaits_execution(const struct chain *r, uint16_t client)
 			return true;
 		struct batch_cursor cursor = batch_cursor(tree_batch(&r->tree, b), b->batch_size);
 		for (struct message m; batch_next(&cursor, &r->me.scope, &m);) {
-			if (m.header->sender == client)
+			if (m.header->sender == request->sender && m.header->seq >= request->seq)
 				return true;
 		}
 	}
@@ -293,7 +293,7 @@ is_starved(const struct chain *r)
 	return pool->first != 0 &&
 	       r->me.now_ns - r->requests.head_ns >
 		   STARVED_TIMEOUTS * r->me.config.view_timeout_ns &&
-	       !awaits_execution(r, pool_request(pool, pool->first - 1)->sender);
+	       !awaits_execution(r, pool_request(pool, pool->first - 1));
 }
 
 void

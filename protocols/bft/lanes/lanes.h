@@ -237,6 +237,8 @@ void lanes_requeue(struct lanes *l);
 /* The cut is committed, at whatever height. */
 void lanes_commit(struct lanes *l, struct lanes_cut cut);
 
+/* For how many ticks the oldest proven tip has waited for its commit. */
+uint32_t lanes_waited_ticks(const struct lanes *l);
 /* Has a proven tip waited for two view timeouts? Then other commits are no sign of progress. */
 bool lanes_are_starved(const struct lanes *l);
 

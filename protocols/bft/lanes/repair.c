@@ -31,15 +31,22 @@ rumour_of(const struct lanes *l, struct data_lane *lane)
 	return is_in_window(l, lane, lane->committed) ? max_u64(highest, lane->committed) : highest;
 }
 
+uint32_t
+lanes_waited_ticks(const struct lanes *l)
+{
+	uint32_t ticks = 0;
+	for (replica_set rest = l->pending; rest != 0; rest &= rest - 1) {
+		const struct data_lane *lane = &l->of[set_first(rest)];
+		if (lane->due > lane->committed)
+			ticks = max_u32(ticks, lane->due_ticks);
+	}
+	return ticks;
+}
+
 bool
 lanes_are_starved(const struct lanes *l)
 {
-	for (replica_set rest = l->pending; rest != 0; rest &= rest - 1) {
-		const struct data_lane *lane = &l->of[set_first(rest)];
-		if (lane->due > lane->committed && lane->due_ticks > STARVED_TICKS)
-			return true;
-	}
-	return false;
+	return lanes_waited_ticks(l) > STARVED_TICKS;
 }
 
 static void

@@ -50,6 +50,8 @@ lanes_votes_void(const struct lanes *l, struct data_lane *lane, replica_set peer
 		if (is_strong(l, p->voters))
 			lane->proven = position;
 	}
+	/* A liar may withdraw its vote just while this replica proposes. */
+	lane->due = min_u64(lane->due, lanes_offer(l, lane, false));
 }
 
 /* A vote is also one for all ancestors. */

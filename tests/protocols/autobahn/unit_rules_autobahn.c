@@ -407,6 +407,35 @@ starved_lane_suspends_verdicts(void)
 	return r->slow == 0;
 }
 
+/* The liar withdraws its vote between two ticks, just while this replica would propose. */
+static bool
+withdrawn_tip_is_not_overdue(void)
+{
+	batch(LIAR, 1, "-a");
+	tip_give(1, LANES_VOTE, tip(1, 'a'));
+	time_pass(3ULL * TIMEOUT_NS + TIMEOUT_NS / LANES_TICKS / 2);
+	CU_ASSERT(lanes_are_starved(&r->lanes));
+	tip_give(LIAR, LANES_VOTE, tip(1, 'x'));
+	CU_ASSERT(r->lanes.pending == 0);
+	batch(LIAR, 2, "ab");
+	CU_ASSERT(r->lanes.pending != 0);
+	return !lanes_are_starved(&r->lanes);
+}
+
+/* The liar's views are quick, and those of correct leaders need more time. */
+static bool
+starved_lane_raises_the_timeout(void)
+{
+	batch(2, 1, "-a");
+	tip_give(1, LANES_VOTE, (struct lanes_tip){.position = 1, .lane = 2, .digest32 = {'a'}});
+	for (uint32_t i = 0; i < 20; i++) {
+		statuses_give(0);
+		time_pass(TIMEOUT_NS / 2);
+		commit(r->committed + 1, tip(0, 'x'));
+	}
+	return r->doublings > 0;
+}
+
 /* The report may be a replay from long ago. */
 static bool
 slow_disk_gets_a_later_view(void)
@@ -731,6 +760,8 @@ agreement(void)
 	CU_ASSERT(holds(optimism_backs_off, BFT_RIGHT));
 	CU_ASSERT(holds(framed_leader_gets_a_later_view, BFT_RIGHT));
 	CU_ASSERT(holds(starved_lane_suspends_verdicts, BFT_RIGHT));
+	CU_ASSERT(holds(withdrawn_tip_is_not_overdue, BFT_RIGHT));
+	CU_ASSERT(holds(starved_lane_raises_the_timeout, BFT_RIGHT));
 	CU_ASSERT(holds(slow_disk_gets_a_later_view, BFT_RIGHT));
 	CU_ASSERT(holds(reported_certificate_is_shown, BFT_RIGHT));
 }

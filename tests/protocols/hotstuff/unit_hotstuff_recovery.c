@@ -79,7 +79,30 @@ starved_lane_keeps_failures(void)
 	CU_ASSERT(r->failures > 0 && r->barren > 0);
 }
 
+static void
+stale_request_keeps_failures(void)
+{
+	rig_open(1, false);
+	struct chain *r = replica(0);
+	rig_request(r->me.everybody);
+	rig_wait(16);
+	uint64_t height = rig.nodes[0].written;
+	rig.lossy = 1ULL << CHAIN_PROPOSAL;
+	struct packet p =
+	    packet_forge(CLIENT, (struct draft){.type = MESSAGE_REQUEST, .seq = 2, .body_size = 8});
+	packet_seal(&p.header, KEY_CLIENT + CLIENT, 0);
+	for (uint16_t i = 0; i < rig.config.replicas_count; i++)
+		rig_give(i, p);
+	rig_wait(64);
+	CU_ASSERT_FATAL(height > 0 && chain_at(r, height) != NULL && r->failures > 0);
+	/* As if a liar had just committed the first request again. */
+	r->executed = height - 1;
+	pacemaker_on_commit(r);
+	CU_ASSERT(r->failures > 0);
+}
+
 static const struct unit_story stories[] = {
+    {"a stale request keeps the failures", stale_request_keeps_failures},
     {"a starved lane keeps the failures", starved_lane_keeps_failures},
     {"recovery with lanes waits for a commit", recovery_with_lanes_waits_for_a_commit},
     {"recovery waits for a stable checkpoint", recovery_waits_for_a_stable_checkpoint},

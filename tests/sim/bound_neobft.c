@@ -49,6 +49,13 @@ left_at(struct oracle *o, uint16_t node, uint64_t view)
 	return votes_word(&o->votes, about(0, ABOUT_LOCK, node, view));
 }
 
+/* The correct replicas that have sent a SYNC for the slot. */
+static uint64_t *
+syncs_of(struct oracle *o, uint64_t seq)
+{
+	return votes_word(&o->votes, about(0, ABOUT_PROVEN, 2, seq));
+}
+
 /* A view begins where a quorum is bound no further, so it drops no answered request. */
 void
 bound_neobft(struct oracle *o, uint16_t node, const struct message *m)
@@ -59,6 +66,8 @@ bound_neobft(struct oracle *o, uint16_t node, const struct message *m)
 		uint64_t *left = left_at(o, node, h->view);
 		*left = min_u64(*left - 1, h->seq) + 1;
 	}
+	if (sim->config->search && h->type == NEOBFT_SYNC)
+		*syncs_of(o, h->seq) |= UINT64_C(1) << node;
 	if (!sim->config->search || h->type != NEOBFT_VIEW_CONFIRM)
 		return;
 	uint32_t count = 0;
@@ -213,9 +222,13 @@ snapshot_judge(struct sim_node *node, const struct neobft *r, bool opened)
 	uint64_t *rank = votes_word(&o->votes, about(0, ABOUT_VIEW, node->index, UINT64_MAX));
 	bool adopts = !opened && r->start.rank > *rank;
 	*rank = r->start.rank;
-	if (replica_final(node->replica) > proven)
+	/* One burst may complete a proof, and adopt a view, which forgets it. */
+	uint64_t final = replica_final(node->replica);
+	if (adopts && set_count(*syncs_of(o, final) | sim->liars) >= r->me.quorum)
+		proven = max_u64(final, promise_raise(o, about(0, ABOUT_PROVEN, 1, 0), final));
+	if (final > proven)
 		sim_fail(sim, "finality: replica %u takes %" PRIu64 " for final without a proof",
-		    node->index, replica_final(node->replica));
+		    node->index, final);
 	if (adopts && r->stable > max_u64(r->start.seq, r->proven.seq))
 		sim_fail(sim,
 		    "finality: replica %u still takes the bypassed %" PRIu64 " for stable",

@@ -43,6 +43,8 @@ struct heartbeat {
 	uint64_t heard_ns[BFT_REPLICAS_MAX];
 	uint64_t disk_ns[BFT_REPLICAS_MAX]; /* the last sample of each replica */
 	struct resignation resignation;
+	uint64_t oldest_ns; /* when the oldest waiting request came, as of the last batch */
+	uint32_t passes;    /* views that have made progress without it */
 };
 
 /* The handler cell of a heartbeat (common/dispatch.h), for a replica in `view`. */
@@ -98,12 +100,28 @@ heartbeat_view_is_viable(const struct heartbeat *h, replica_set leaders, replica
 	       quorum_count((h->alive | h->late) & ~left) >= h->me->quorum;
 }
 
+enum { HEARTBEAT_CENSORED_PASSES = 3 };
+
+/*
+ * A primary's batch is executed, and the oldest request has waited so long. A censor's load can
+ * keep a slow replica too busy to seem alive, so heartbeats shorten no view once several have
+ * passed over one request.
+ */
+static inline void
+heartbeat_on_batch(struct heartbeat *h, const struct backoff *backoff, uint64_t waited_ns)
+{
+	if (h->oldest_ns != h->me->now_ns - waited_ns)
+		h->passes = 0;
+	h->oldest_ns = h->me->now_ns - waited_ns;
+	h->passes += backoff->progress == BACKOFF_EASE_BATCHES;
+}
+
 /* The timeout of the present view under a single primary. `asked`: the views that replicas want. */
 static inline uint64_t
 heartbeat_timeout_ns(const struct heartbeat *h, uint32_t doublings, struct column asked)
 {
 	const struct member *me = h->me;
-	if (doublings > HEARTBEAT_BACKOFF_FREE) {
+	if (doublings > HEARTBEAT_BACKOFF_FREE && h->passes < HEARTBEAT_CENSORED_PASSES) {
 		uint16_t primary = bft_primary(&me->config, me->config.instance, me->view);
 		if (!heartbeat_view_is_viable(
 			h, replica_bit(primary), column_at_least(asked, me->view + 1)))

@@ -224,6 +224,17 @@ requests_are_plenty(const struct requests *q)
 /* When the oldest request that no batch holds came; TIME_NEVER: there is none. */
 uint64_t requests_oldest_ns(const struct requests *q);
 
+/*
+ * How long the oldest has waited, across views. A timeout is not eased below that, or a censor's
+ * batches would deny correct leaders the time that they need.
+ */
+static inline uint64_t
+requests_waited_ns(const struct requests *q)
+{
+	const struct pool *p = &q->pool;
+	return p->first != 0 ? q->me->now_ns - p->cells[p->first - 1].arrived_ns : 0;
+}
+
 /* When the newest came; 0: there is none. */
 static inline uint64_t
 requests_newest_ns(const struct requests *q)

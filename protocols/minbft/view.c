@@ -40,6 +40,7 @@ view_judge(struct minbft *r)
 	replica_set primary = replica_bit(minbft_primary(r, r->said.change));
 	replica_set heard = replica_bit(r->me.config.self);
 	replica_set linked = heard;
+	replica_set writing = 0; /* their STATUS waits for a disk that they have reported slow */
 	for (uint32_t i = 0; i < r->me.config.replicas_count; i++) {
 		const struct peer *p = &r->peers[i];
 		bool usable = p->clock_agrees || !r->untimely;
@@ -49,11 +50,14 @@ view_judge(struct minbft *r)
 			heard |= replica_bit(i);
 		if (minbft_is_recent(r, p->linked_ns) && usable)
 			linked |= replica_bit(i);
+		if (usable && set_has(r->heartbeat.alive | r->heartbeat.late, i) &&
+		    r->heartbeat.disk_ns[i] > r->me.config.view_timeout_ns / 4)
+			writing |= replica_bit(i);
 	}
 	minbft_probe_judge(r);
 	r->isolated = quorum_count(heard) < r->me.quorum;
-	r->futile =
-	    quorum_count(linked) < r->me.quorum || (linked & primary) == 0 || next_is_untimely(r);
+	r->futile = quorum_count(linked | writing) < r->me.quorum || (linked & primary) == 0 ||
+		    next_is_untimely(r);
 }
 
 /* ---- REQ-VIEW-CHANGE ------------------------------------------------------------------ */

@@ -141,8 +141,11 @@ batch_done(struct zyzzyva *r, const struct executed *e, struct outbox *out)
 	r->progress_ns = r->me.now_ns;
 	r->stirred = true;
 	/* A primary executes at once, so it needs a certificate to know that backups keep up. */
-	if (e->seq > r->entry && (r->certified > r->entry || !replica_leads(r)))
-		backoff_on_progress(&r->backoff, &r->me, BACKOFF_EASE_BATCHES, 0);
+	if (e->seq > r->entry && (r->certified > r->entry || !replica_leads(r))) {
+		backoff_on_progress(
+		    &r->backoff, &r->me, BACKOFF_EASE_BATCHES, requests_waited_ns(&r->requests));
+		heartbeat_on_batch(&r->heartbeat, &r->backoff, requests_waited_ns(&r->requests));
+	}
 	if (e->state_digest32 != NULL)
 		stability_taken(r, e->seq, e->state_digest32, out);
 }

@@ -22,8 +22,8 @@ enum {
 	MANNER_SEEDS = 32, /* so many in a row are slow in the same way */
 	OUTAGE_SEEDS = 5,  /* in one of so many, a victim is cut off when the attack begins */
 	OUTAGE_TIMEOUTS = 2,
-	SLOW_WRITE_TIMEOUTS = 4,  /* in selfish_ending(), ... */
-	SLOW_WAIT_TIMEOUTS = 600, /* ... and how long two answers may take then */
+	SLOW_WRITE_TIMEOUTS = 8,   /* in selfish_ending(), ... */
+	SLOW_WAIT_TIMEOUTS = 1000, /* ... and how long two answers may take then */
 	UNSTABLE_TIMEOUTS = 4, /* for which the network loses the checkpoints for STRATEGY_FILL */
 	LAG_DELAYS = 24, /* the most by which the network delays a message under STRATEGY_READS */
 	CLIENT_KINDS = 1 << STRATEGY_MACS | 1 << STRATEGY_MACS_BACKUPS,
@@ -173,6 +173,18 @@ lag_ns(const struct sim *sim, const struct sim_passage *p)
 }
 
 static bool
+helps_correct_leader(
+    const struct strategy *s, struct strategy_link link, const struct message_header *h)
+{
+	const struct protocol_traits *t = s->traits;
+	if ((link.from & s->faulty) == 0)
+		return (link.to & s->faulty) != 0 && h->type == t->leader_type;
+	bool votes = h->type > BFT_READ && h->type < t->types_end &&
+		     (h->type == t->vote_type || (t->slot_votes & TYPE_BIT(h->type)) != 0);
+	return votes && !set_has(s->faulty, t->leader(s->config, h->instance, h->view));
+}
+
+static bool
 on_message(void *self, struct sim *sim, struct sim_passage *p)
 {
 	const struct strategy *s = self;
@@ -199,8 +211,7 @@ on_message(void *self, struct sim *sim, struct sim_passage *p)
 		if ((link.from & s->faulty) != 0 && h->sender == p->from)
 			log_fill(sim, p);
 	}
-	if (attack.selfish && (link.to & s->faulty) != 0 && (link.from & s->faulty) == 0 &&
-	    h->type == s->traits->leader_type)
+	if (attack.selfish && helps_correct_leader(s, link, h))
 		return false;
 	uint64_t delay_ns = strategy_delay_ns(s, link, h);
 	sim->report->faults[delay_ns == STRATEGY_DROPPED ? FAULT_SILENT : FAULT_LATE] +=

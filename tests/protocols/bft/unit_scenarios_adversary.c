@@ -366,7 +366,48 @@ an_altered_outline_has_a_valid_digest(void)
 	CU_ASSERT(altered > 0);
 }
 
+/* ---- A censor whose views alone are quick ------------------------------------------------- */
+
+static bool
+selfish_censor(void *self, struct sim *sim, struct sim_passage *p)
+{
+	const struct message_header *h = header_of(p);
+	ignore(self, sim);
+	if (sim->now_ns >= sim->around.horizon_ns || (p->from != 0 && p->to != 0))
+		return true;
+	if (h->type == MESSAGE_REQUEST)
+		return h->sender != 0;
+	return h->view % 4 == 0 || (h->type != PBFT_PRE_PREPARE && h->type != PBFT_PREPARE);
+}
+
+static void
+censor_drive(struct sim *sim)
+{
+	uint64_t timeout_ns = rig.settings.view_timeout_ns;
+	uint64_t end_ns = sim->now_ns + 1000 * timeout_ns;
+	struct fault slow = {
+	    .kind = FAULT_SLOW_DISK, .from = R(3), .end_ns = end_ns, .amount = 8 * timeout_ns};
+	sim_fault_add(sim, &slow);
+	sim->operations = UINT32_MAX;
+	while (sim->oracle.slots[0].count < 2 && sim->now_ns < end_ns)
+		pass(sim, timeout_ns);
+	CU_ASSERT(sim->oracle.slots[0].count >= 2);
+	sim->operations = sim->oracle.asked;
+	sim->around.horizon_ns = end_ns;
+}
+
+static void
+a_censor_cannot_keep_the_timeout_short(void)
+{
+	rig_open("pbft", 4, (struct fault){.kind = FAULT_SILENT, .from = R(0)});
+	rig.settings.view_timeout_ns = 20 * MS;
+	rig.config.options.data = "disk";
+	rig.config.options.batch = 1;
+	rig_run(censor_drive, selfish_censor);
+}
+
 static const struct unit_story stories[] = {
+    {"a censor cannot keep the timeout short", a_censor_cannot_keep_the_timeout_short},
     {"a deleted value does not return", a_deleted_value_does_not_return},
     {"a primary cannot fill a journal", a_primary_cannot_fill_a_journal},
     {"a primary is held to the stride", a_primary_is_held_to_the_stride},

@@ -109,7 +109,40 @@ status_feigns_a_wrong_clock(void)
 	});
 }
 
+static bool
+slow_disk_counts(struct sim *sim)
+{
+	const struct minbft *r = node_machine(&sim->nodes[0], 0);
+	bool reported =
+	    r->heartbeat.disk_ns[2] > r->me.config.view_timeout_ns && set_has(r->heartbeat.late, 2);
+	if (reported && r->futile && minbft_primary(r, r->said.change) == 0)
+		sim_fail(sim, "a view counts as futile while its voter writes");
+	return false;
+}
+
+static void
+needed_voter_has_a_slow_disk(void)
+{
+	static const struct fault disk = {
+	    .kind = FAULT_SLOW_DISK, .from = R(2), .end_ns = 4000 * MS, .amount = 160 * MS};
+	tell((struct scenario){
+	    .story = "a liar sends no STATUS, and the other backup's waits for its disk",
+	    .faulty = R(1),
+	    .disk = true,
+	    .horizon_ns = 4000 * MS,
+	    .settings = {.checkpoint_interval = 256},
+	    .planned = &disk,
+	    .planned_count = 1,
+	    .rules =
+		{
+		    {.type = MINBFT_STATUS, .from = R(1), .to = R(0), .act = SCENARIO_DROP},
+		    {.when = slow_disk_counts, .optional = true},
+		},
+	});
+}
+
 static const struct unit_story stories[] = {
+    STORY(needed_voter_has_a_slow_disk),
     STORY(empty_batches_outrun_a_transfer),
     STORY(clock_was_ahead),
     STORY(status_feigns_a_wrong_clock),

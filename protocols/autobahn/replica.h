@@ -96,6 +96,7 @@ struct autobahn {
 	uint64_t wanted; /* slots up to here are needed even if they are empty */
 	uint64_t advanced_ns;	/* when the lowest open slot was last decided */
 	uint32_t doublings;	/* of the view timeout, as recent slots have needed them */
+	uint32_t passes;	/* slots in a row that were decided while a tip was overdue */
 	uint32_t fast_misses;	/* own slots in a row that took the slow path */
 	uint32_t wary_timeouts; /* the length of the period that ends at `wary_ns` */
 	uint64_t wary_ns;	/* until then only proven tips are proposed */

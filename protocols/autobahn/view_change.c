@@ -55,8 +55,11 @@ autobahn_timeout_learn(struct autobahn *r, const struct instance *in)
 		return;
 	leader_judge(r, in);
 	uint64_t needed_ns = 2 * (r->me.now_ns - in->waiting_ns);
+	/* An outage ages tips too, but only the slots that were open can leave them out. */
+	r->passes = lanes_are_starved(&r->lanes) ? r->passes + 1 : 0;
 	/* A tip has outlasted a turn of every leader. Perhaps only the views of liars are quick. */
-	if (lanes_waited_ticks(&r->lanes) >> r->doublings > r->lanes.n * LANES_TICKS)
+	if (r->passes > AUTOBAHN_OPEN &&
+	    lanes_waited_ticks(&r->lanes) >> r->doublings > r->lanes.n * LANES_TICKS)
 		r->doublings += r->doublings < BACKOFF_DOUBLINGS_MAX;
 	else
 		r->doublings -= r->doublings > 0;

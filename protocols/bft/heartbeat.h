@@ -104,8 +104,8 @@ enum { HEARTBEAT_CENSORED_PASSES = 3 };
 
 /*
  * A primary's batch is executed, and the oldest request has waited so long. A censor's load can
- * keep a slow replica too busy to seem alive, so heartbeats shorten no view once several have
- * passed over one request.
+ * keep a slow replica too busy to seem alive, so heartbeats shorten no view of a primary that
+ * is heard, once several have passed over one request.
  */
 static inline void
 heartbeat_on_batch(struct heartbeat *h, const struct backoff *backoff, uint64_t waited_ns)
@@ -121,8 +121,11 @@ static inline uint64_t
 heartbeat_timeout_ns(const struct heartbeat *h, uint32_t doublings, struct column asked)
 {
 	const struct member *me = h->me;
-	if (doublings > HEARTBEAT_BACKOFF_FREE && h->passes < HEARTBEAT_CENSORED_PASSES) {
+	if (doublings > HEARTBEAT_BACKOFF_FREE) {
 		uint16_t primary = bft_primary(&me->config, me->config.instance, me->view);
+		bool heard = primary == me->config.self || set_has(h->heard, primary);
+		if (heard && h->passes >= HEARTBEAT_CENSORED_PASSES)
+			return me->config.view_timeout_ns << doublings;
 		if (!heartbeat_view_is_viable(
 			h, replica_bit(primary), column_at_least(asked, me->view + 1)))
 			doublings = HEARTBEAT_BACKOFF_FREE;

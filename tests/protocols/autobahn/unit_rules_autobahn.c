@@ -436,6 +436,19 @@ starved_lane_raises_the_timeout(void)
 	return r->doublings > 0;
 }
 
+/* The cuts that were under way are older than the tip. */
+static bool
+outage_keeps_the_timeout(void)
+{
+	batch(2, 1, "-a");
+	tip_give(1, LANES_VOTE, (struct lanes_tip){.position = 1, .lane = 2, .digest32 = {'a'}});
+	time_pass(100ULL * TIMEOUT_NS);
+	statuses_give(0);
+	for (uint32_t i = 0; i < AUTOBAHN_PARALLEL; i++)
+		commit(r->committed + 1, tip(0, 'x'));
+	return r->doublings == 0;
+}
+
 /* The report may be a replay from long ago. */
 static bool
 slow_disk_gets_a_later_view(void)
@@ -762,6 +775,7 @@ agreement(void)
 	CU_ASSERT(holds(starved_lane_suspends_verdicts, BFT_RIGHT));
 	CU_ASSERT(holds(withdrawn_tip_is_not_overdue, BFT_RIGHT));
 	CU_ASSERT(holds(starved_lane_raises_the_timeout, BFT_RIGHT));
+	CU_ASSERT(holds(outage_keeps_the_timeout, BFT_RIGHT));
 	CU_ASSERT(holds(slow_disk_gets_a_later_view, BFT_RIGHT));
 	CU_ASSERT(holds(reported_certificate_is_shown, BFT_RIGHT));
 }

@@ -188,7 +188,20 @@ restart_with_an_earlier_clock(void)
 	CU_ASSERT_FALSE(older_beat_counts(&h, 101, WRITE_NS));
 }
 
+static void
+dead_primary_after_passes(void)
+{
+	struct heartbeat h;
+	uint64_t asked[4] = {0};
+	rig_open(1, true);
+	heartbeat_init(&h, rig.nodes[PEER].me, RIG_HEARTBEAT);
+	h.passes = HEARTBEAT_CENSORED_PASSES;
+	CU_ASSERT_EQUAL(heartbeat_timeout_ns(&h, BACKOFF_DOUBLINGS_MAX, COLUMN(asked, 4)),
+	    h.me->config.view_timeout_ns << HEARTBEAT_BACKOFF_FREE);
+}
+
 static const struct unit_story stories[] = {
+    {"a request that is passed over buys a dead primary no time", dead_primary_after_passes},
     {"a slow disk is waited for although a prompt liar seems to stand in", liar_withholds_votes},
     {"and although that liar has left every view", liar_leaves_every_view},
     {"and although it replays an old heartbeat during each write", liar_replays_heartbeats},

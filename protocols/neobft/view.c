@@ -186,6 +186,14 @@ end_choose(const struct neobft *r)
 	return least;
 }
 
+/* A replica with a slow disk counts for a quorum: a prompt liar need not stand in for it. */
+static bool
+is_linked(const struct neobft *r, uint32_t replica)
+{
+	return replica == r->me.config.self ||
+	       r->me.now_ns - r->peers[replica].linked_ns <= 2 * r->me.config.view_timeout_ns;
+}
+
 /*
  * Is this other replica down, cut off in either direction, or recovering? One whose disk is slow or
  * hangs counts as down, too, unless there is no quorum without such replicas.
@@ -198,7 +206,7 @@ is_unlinked(const struct neobft *r, uint64_t replica)
 	replica_set prompt = linked;
 	for (uint32_t i = 0; i < r->me.config.replicas_count; i++) {
 		const struct peer *p = &r->peers[i];
-		if (r->me.now_ns - p->linked_ns > 2 * timeout_ns)
+		if (!is_linked(r, i))
 			continue;
 		linked |= replica_bit(i);
 		if (p->lagged_ns == 0 || r->me.now_ns - p->lagged_ns > timeout_ns
@@ -221,12 +229,12 @@ end_extend(const struct neobft *r, uint64_t *end)
 	uint32_t count = 0;
 	for (uint32_t i = 0; i < r->me.config.replicas_count; i++) {
 		const struct stand *stand = &r->peers[i].stand;
-		if (!stand_counts(r, stand) || stand->bound > supplied) {
-			count += is_unlinked(r, i);
-			continue;
-		}
-		*end = stand->bound > *end ? stand->bound : *end;
-		count++;
+		bool current = stand_counts(r, stand);
+		/* A slow replica is not waited for, but its bound is that of the last view. */
+		bool slow = is_linked(r, i) && stand->leaving.rank == r->start.rank;
+		if ((current || slow) && stand->bound <= supplied)
+			*end = max_u64(*end, stand->bound);
+		count += (current && stand->bound <= supplied) || is_unlinked(r, i);
 	}
 	return count == r->me.config.replicas_count || r->start.rank == 0;
 }
@@ -393,7 +401,7 @@ offer_is_unprovable(const struct neobft *r)
 		if (stand->view == r->me.view && stand->leaving.rank > r->offered.offer.rank)
 			continue;
 		possible +=
-		    stand_counts(r, stand) ? stand->bound <= r->offered.seq : !is_unlinked(r, i);
+		    stand_counts(r, stand) ? stand->bound <= r->offered.seq : is_linked(r, i);
 	}
 	return possible < r->me.quorum;
 }
@@ -407,7 +415,7 @@ patience_ns(const struct neobft *r)
 {
 	replica_set staying = 0;
 	for (uint32_t i = 0; i < r->me.config.replicas_count; i++) {
-		if (!is_unlinked(r, i) && r->peers[i].wish <= r->me.view)
+		if (is_linked(r, i) && r->peers[i].wish <= r->me.view)
 			staying |= replica_bit(i);
 	}
 	bool led = r->active || (staying & replica_bit((uint32_t)neobft_leader(r))) != 0;

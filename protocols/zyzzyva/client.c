@@ -9,6 +9,7 @@
  * first. One machine, on one core.
  */
 #include "protocols/bft/client_path.h"
+#include "protocols/common/numbers.h"
 #include "protocols/zyzzyva/certificate.h"
 #include "protocols/zyzzyva/mutant.h"
 
@@ -240,6 +241,9 @@ slow_wait(struct client *c, uint32_t index, enum slow_state state)
 	    latencies * c->ops.config.retry_ns / CLIENT_TICKS_PER_RETRY / FAST_PATIENCE;
 	uint64_t most_ns = client_slots_patience(&c->ops) / (state == SLOW_PROMISED ? 1 : 2);
 	uint64_t wait_ns = latencies * c->ops.latency_ns;
+	/* After an outage, a broken promise must not cost the longest interval a second time. */
+	if (state == SLOW_PROMISED)
+		most_ns = min_u64(most_ns, client_slots_interval_max_ns(&c->ops.config) / 4);
 	if (wait_ns < least_ns)
 		wait_ns = least_ns;
 	/* All may be starting at once, and nobody knows yet how long answers take. */

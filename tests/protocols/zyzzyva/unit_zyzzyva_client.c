@@ -5,6 +5,8 @@
  */
 #include "tests/protocols/zyzzyva/zyzzyva_client_rig.h"
 
+#include "engine/api/client_slots.h"
+
 /* ---- the fast path --------------------------------------------------------------------- */
 
 static void
@@ -497,6 +499,18 @@ promise_broken(void)
 	client_close();
 }
 
+static void
+promise_broken_after_outage(void)
+{
+	open_in_haste();
+	struct client_slots *ops = rig.self; /* a client begins with them */
+	ops->latency_ns = client_slots_interval_max_ns(&ops->config);
+	three_reply();
+	CU_ASSERT(wait_for_send() < client_slots_interval_max_ns(&ops->config) / 2);
+	expect_ask_of(false, true);
+	client_close();
+}
+
 /* --wait-all: nothing but all. */
 static void
 wait_all(void)
@@ -708,6 +722,7 @@ static const struct unit_story stories[] = {
     {"haste and patience", haste_and_patience},
     {"promised", promised},
     {"promise broken", promise_broken},
+    {"promise broken after an outage", promise_broken_after_outage},
     {"wait-all", wait_all},
     {"asked again", asked_again},
     {"another view meanwhile", another_view_meanwhile},

@@ -158,7 +158,9 @@ void
 changes_relay(const struct changes *c, replica_set *owed, replica_set to, struct outbox *out)
 {
 	const struct change *change = &c->now[set_first(*owed)];
+	if (change->view != c->me->view)
+		change = &c->next[set_first(*owed)];
 	*owed &= *owed - 1;
-	if (change->view == c->me->view && change->view != 0)
+	if (change->view >= c->me->view && change->view != 0)
 		outbox_relay(out, outbox_send(out, to), change->message);
 }

@@ -190,6 +190,9 @@ answer_views(struct zyzzyva *r, uint16_t from, const struct wide_status *said, u
 		p->answer_changes &= question_relays(&r->me, from + r->tick);
 	if (view == r->me.view)
 		p->answer_changes &= ~set_join(b->changes, said->changes_upper);
+	/* The peer's primary may have shown only this replica that it has left. */
+	if (b->active != 0 && r->changes.next[replica_primary(r, view)].view > r->me.view)
+		p->answer_changes |= replica_bit(replica_primary(r, view));
 	p->answer_view = r->changes.offered.view == r->me.view;
 	if (endorsements_are_needed(&r->endorsements))
 		endorsements_repeat(&r->endorsements, from);

@@ -50,10 +50,15 @@ view_judge(struct minbft *r)
 			heard |= replica_bit(i);
 		if (minbft_is_recent(r, p->linked_ns) && usable)
 			linked |= replica_bit(i);
-		if (usable && set_has(r->heartbeat.alive | r->heartbeat.late, i) &&
+		if (usable && p->linked_ns == p->heard_ns &&
+		    set_has(r->heartbeat.alive | r->heartbeat.late, i) &&
 		    r->heartbeat.disk_ns[i] > r->me.config.view_timeout_ns / 4)
 			writing |= replica_bit(i);
 	}
+	/* They may as well be dead, so they count only where a censor would otherwise keep leading.
+	 */
+	if (r->heartbeat.passes < HEARTBEAT_CENSORED_PASSES)
+		writing = 0;
 	minbft_probe_judge(r);
 	r->isolated = quorum_count(heard) < r->me.quorum;
 	r->futile = quorum_count(linked | writing) < r->me.quorum || (linked & primary) == 0 ||

@@ -112,7 +112,8 @@ status_feigns_a_wrong_clock(void)
 static bool
 slow_disk_counts(struct sim *sim)
 {
-	const struct minbft *r = node_machine(&sim->nodes[0], 0);
+	struct minbft *r = (void *)(uintptr_t)node_machine(&sim->nodes[0], 0);
+	r->heartbeat.passes = HEARTBEAT_CENSORED_PASSES; /* as if the liar had been censoring */
 	bool reported =
 	    r->heartbeat.disk_ns[2] > r->me.config.view_timeout_ns && set_has(r->heartbeat.late, 2);
 	if (reported && r->futile && minbft_primary(r, r->said.change) == 0)

@@ -19,6 +19,8 @@ enum {
 	SILENCE_TIMEOUTS = 2, /* view timeouts after which a replica counts as dead */
 	SILENCE_WRITES = 4, /* and own writes on top: its heartbeats may wait for a disk as slow */
 	TICKS_PER_PROBE = 16, /* while the disk is fast */
+	RARE_PART = 8,	      /* of the view timeout: a long gap between ticks with progress */
+	RARE_TICKS = 4,	      /* so many such gaps in a row bring the probe forward */
 	SLOW_PART = 32,	      /* a write within this part of the view timeout is never slow */
 	SLOW_FACTOR = 8,      /* a slow write takes so many times as long as the others' */
 	SLOW_SAMPLES = 16,    /* slow writes in a row that make a slow disk */
@@ -283,6 +285,16 @@ sample_is_stale(const struct heartbeat *h, uint32_t backoff)
 	       now_ns - h->sampled_ns >= longest_ns;
 }
 
+/* Counts a tick with progress. A disk that has just become slow makes those rare. */
+static bool
+probe_is_due(struct heartbeat *h)
+{
+	bool rare = h->me->now_ns - h->progress_ns > h->me->config.view_timeout_ns / RARE_PART;
+	h->progress_ns = h->me->now_ns;
+	h->rare_ticks = rare ? h->rare_ticks + 1 : 0;
+	return ++h->ticks % TICKS_PER_PROBE == 0 || h->rare_ticks == RARE_TICKS;
+}
+
 static bool
 quorum_is_overdue(const struct heartbeat *h)
 {
@@ -304,8 +316,7 @@ heartbeat_tick(struct heartbeat *h, const struct heartbeat_status *status, struc
 	h->slow &= heard;
 	bool writes = me->config.durable && status->progressed;
 	bool stale = me->config.durable && !h->untimed && sample_is_stale(h, status->backoff);
-	if (overdue || stale ||
-	    (writes && (disk_is_doubtful(h) || ++h->ticks % TICKS_PER_PROBE == 0)))
+	if (overdue || stale || (writes && (disk_is_doubtful(h) || probe_is_due(h))))
 		disk_probe(h, out);
 	bool unable = status->recovering || quorum_count(heard | h->late) < me->quorum;
 	if (status->backoff > HEARTBEAT_BACKOFF_FREE || (writes && disk_is_doubtful(h))) {

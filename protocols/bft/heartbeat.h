@@ -31,13 +31,15 @@ struct heartbeat {
 	replica_set slow;    /* mask: replicas that call their disk slow, this one included */
 	replica_set rewound; /* mask: an old number has counted despite their slow disk */
 	uint64_t sent_ns;
-	uint64_t asked_ns;   /* the last tick at which this replica wanted heartbeats */
-	uint64_t beating_ns; /* since when some other replica has been heard all the time */
-	uint64_t ticks;	     /* ticks with progress */
-	uint64_t probed_ns;  /* the start of the disk probe under way; 0: there is none */
-	uint64_t writing_ns; /* the start of the first probe since the last sample; 0: none */
-	uint64_t sampled_ns; /* when the last probe came back */
-	uint64_t number;     /* of the last own heartbeat */
+	uint64_t asked_ns;    /* the last tick at which this replica wanted heartbeats */
+	uint64_t beating_ns;  /* since when some other replica has been heard all the time */
+	uint64_t ticks;	      /* ticks with progress */
+	uint64_t progress_ns; /* the last of them */
+	uint64_t rare_ticks;  /* those in a row that followed a long gap */
+	uint64_t probed_ns;   /* the start of the disk probe under way; 0: there is none */
+	uint64_t writing_ns;  /* the start of the first probe since the last sample; 0: none */
+	uint64_t sampled_ns;  /* when the last probe came back */
+	uint64_t number;      /* of the last own heartbeat */
 	uint64_t newest[BFT_REPLICAS_MAX];	    /* the highest number of each replica */
 	uint64_t newest_until_ns[BFT_REPLICAS_MAX]; /* until then its lower ones are ignored */
 	uint64_t heard_ns[BFT_REPLICAS_MAX];

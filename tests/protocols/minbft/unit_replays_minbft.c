@@ -112,7 +112,7 @@ status_feigns_a_wrong_clock(void)
 static bool
 slow_disk_counts(struct sim *sim)
 {
-	struct minbft *r = (void *)(uintptr_t)node_machine(&sim->nodes[0], 0);
+	struct minbft *r = sim->nodes[0].replica->shard->machines[0];
 	r->heartbeat.passes = HEARTBEAT_CENSORED_PASSES; /* as if the liar had been censoring */
 	bool reported =
 	    r->heartbeat.disk_ns[2] > r->me.config.view_timeout_ns && set_has(r->heartbeat.late, 2);

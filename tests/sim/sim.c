@@ -703,7 +703,8 @@ sim_serve(struct sim *sim)
 		core_recover(sim);
 	uint64_t horizon_ns = sim->around.horizon_ns;
 	uint64_t begin_ns = sim->hushed && sim->now_ns > horizon_ns ? sim->now_ns : horizon_ns;
-	uint64_t end_ns = begin_ns + answered_ns + leaders_ns(sim);
+	uint64_t end_ns = begin_ns + answered_ns + leaders_ns(sim) +
+			  sim->service.excused * sim->options.view_timeout_ns;
 	while (!clients_quiet(sim)) {
 		if (!sim_event(sim, end_ns))
 			stuck_fail(sim);

@@ -245,10 +245,9 @@ time_is_ahead(const struct minbft *r, const uint8_t *batch, uint32_t size)
 }
 
 bool
-minbft_log_is_premature(const struct minbft *r, uint64_t view)
+minbft_log_is_premature(const struct minbft *r, uint64_t view, uint64_t last)
 {
-	const struct start *start = minbft_log_start(r, view);
-	uint64_t end = start != NULL ? min_u64(start->slot, r->executed + r->slots_count) : 0;
+	uint64_t end = min_u64(last, r->executed + r->slots_count);
 	for (uint64_t seq = r->executed + 1; seq <= end; seq++) {
 		struct slot *s = minbft_log_find(r, seq);
 		const uint8_t *digest32 = minbft_log_digest(r, view, seq);

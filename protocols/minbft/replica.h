@@ -231,10 +231,11 @@ struct minbft {
 	/* Timers. */
 	uint64_t asked; /* the view that this replica asks for; at most said.change: none */
 	uint64_t progress_ns;
-	uint64_t full_ns; /* when f + 1 had left for said.change; 0: not yet */
-	bool futile;	  /* the view has visibly failed, so more time does not help */
-	bool isolated;	  /* no quorum with usable clocks is heard, so no other view helps either */
-	bool untimely;	  /* a batch was refused for its time since the view last made progress */
+	uint64_t full_ns;      /* when f + 1 had left for said.change; 0: not yet */
+	replica_set premature; /* those of them whose logs have a batch from the future */
+	bool futile;	       /* the view has visibly failed, so more time does not help */
+	bool isolated; /* no quorum with usable clocks is heard, so no other view helps either */
+	bool untimely; /* a batch was refused for its time since the view last made progress */
 	struct backoff backoff;
 	uint64_t tick_ns;
 	uint64_t tick_at_ns;
@@ -448,8 +449,8 @@ bool minbft_log_is_right(struct minbft *r, uint64_t seq);
 /* The same for all slots of a view's log that are not executed, up to seq. `late`: their times may
    be long past. */
 bool minbft_log_is_here(struct minbft *r, uint64_t view, uint64_t seq, bool late);
-/* Does the view begin with a batch whose time is still to come? */
-bool minbft_log_is_premature(const struct minbft *r, uint64_t view);
+/* Has the view's log, up to `last`, a batch whose time is still to come? */
+bool minbft_log_is_premature(const struct minbft *r, uint64_t view, uint64_t last);
 
 /* ---- order.c -------------------------------------------------------------------- */
 

@@ -24,8 +24,9 @@ static bool
 next_is_untimely(const struct minbft *r)
 {
 	struct slot *s = minbft_log_find(r, r->said.slot + 1);
+	const struct start *start = minbft_log_start(r, r->said.change);
 	if (!minbft_active(r))
-		return minbft_log_is_premature(r, r->said.change);
+		return start != NULL && minbft_log_is_premature(r, r->said.change, start->slot);
 	if (s == NULL)
 		return false;
 	const uint8_t *digest32 = minbft_log_digest(r, r->said.view, s->seq);
@@ -192,6 +193,7 @@ view_leave(struct minbft *r, struct outbox *out)
 	r->said.change = wanted;
 	view_judge(r);
 	r->full_ns = 0;
+	r->premature = 0;
 	r->figures.view_changes++;
 	minbft_stream_say(r, MINBFT_VIEW_CHANGE, wanted, NULL, out);
 	return true;
@@ -291,15 +293,19 @@ members_choose(struct minbft *r)
 	uint32_t turn = turn_of_candidates(r);
 	for (uint32_t i = 0; i < 2 * n && quorum_count(members) < r->me.quorum; i++) {
 		uint32_t who = (turn + i) % n;
-		/* After an outage a turn is long, so unreachable candidates wait for a second pass.
-		 */
-		if (i < n && !minbft_is_recent(r, r->peers[who].linked_ns))
+		/* After an outage a turn is long, so hopeless candidates wait for a second pass. */
+		if (i < n &&
+		    (!minbft_is_recent(r, r->peers[who].linked_ns) || set_has(r->premature, who)))
 			continue;
 		const struct track *t = &r->streams[who].at;
 		replica_set chosen =
 		    has_left(r, t) ? members_up_to(r, t, self | replica_bit(who)) : 0;
 		if (quorum_count(chosen) < r->me.quorum || (members & replica_bit(who)) != 0)
 			continue;
+		if (i < n && minbft_log_is_premature(r, t->view, t->slot)) {
+			r->premature |= replica_bit(who);
+			continue;
+		}
 		return minbft_log_is_here(r, t->view, t->slot, r->peers[who].clock_agrees) ? chosen
 											   : 0;
 	}

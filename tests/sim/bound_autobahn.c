@@ -73,6 +73,10 @@ mandate_judge(struct sim_node *node, const struct autobahn *r, const struct inst
 			view = support_view(r, tc, possible32);
 		}
 	}
+	/* Where q > 2f + 1, two cuts can tie. Correct replicas voted for both, so neither
+	 * committed. */
+	if (view > qc->view && support_view(r, tc, in->mandate.digest32) == view)
+		possible32 = in->mandate.digest32;
 	if (possible32 != NULL &&
 	    !(in->mandate.bound && digest_equal(in->mandate.digest32, possible32)))
 		sim_fail(node->sim,

@@ -402,7 +402,7 @@ static const struct mutant mutants[] = {
 	"exactly once:", &forks, NULL),
     {CHAIN_AMNESIA, "a replica without memory votes again", 60, PRESET_CRASH, {"two votes:"}, NULL,
 	NULL},
-    {CHAIN_SPARE_TRUSTED, "a spare replica that believes without proof", 120, PRESET_BYZANTINE,
+    {CHAIN_SPARE_TRUSTED, "a spare replica that believes without proof", 60, PRESET_BYZANTINE,
 	{"certificates:", "agreement:"}, NULL, NULL},
     SCRIPTED(CHAIN_TC_UNPROVEN, "a timeout certificate that nobody signed",
 	"certificates:", &forged_tc, NULL),
@@ -440,6 +440,8 @@ run(const struct mutant *m, uint64_t seed, struct sim_report *report)
 		CU_ASSERT_TRUE_FATAL(sim_config_make(&config, "hotstuff", 1));
 		config.preset = m->preset;
 		config.seed = seed;
+		if (m->which == CHAIN_SPARE_TRUSTED) /* more replicas mean more spares */
+			config.options.given = (option_mask)1 << OPTION_FAULTS;
 		sim_run(&config, report);
 	}
 	return report->failed;

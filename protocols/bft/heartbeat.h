@@ -115,7 +115,7 @@ heartbeat_on_batch(struct heartbeat *h, const struct backoff *backoff, uint64_t 
 	if (h->oldest_ns != h->me->now_ns - waited_ns)
 		h->passes = 0;
 	h->oldest_ns = h->me->now_ns - waited_ns;
-	h->passes += backoff->progress == BACKOFF_EASE_BATCHES;
+	h->passes += backoff->progress == 1;
 }
 
 /* The timeout of the present view under a single primary. `asked`: the views that replicas want. */

@@ -51,8 +51,7 @@ view_judge(struct minbft *r)
 			heard |= replica_bit(i);
 		if (minbft_is_recent(r, p->linked_ns) && usable)
 			linked |= replica_bit(i);
-		if (usable && p->linked_ns == p->heard_ns &&
-		    set_has(r->heartbeat.alive | r->heartbeat.late, i) &&
+		if (usable && set_has(r->heartbeat.alive | r->heartbeat.late, i) &&
 		    r->heartbeat.disk_ns[i] > r->me.config.view_timeout_ns / 4)
 			writing |= replica_bit(i);
 	}

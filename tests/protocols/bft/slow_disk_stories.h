@@ -200,7 +200,21 @@ dead_primary_after_passes(void)
 	    h.me->config.view_timeout_ns << HEARTBEAT_BACKOFF_FREE);
 }
 
+static void
+short_views_are_passes(void)
+{
+	struct heartbeat h;
+	rig_open(1, true);
+	heartbeat_init(&h, rig.nodes[PEER].me, RIG_HEARTBEAT);
+	for (uint32_t view = 0; view < HEARTBEAT_CENSORED_PASSES; view++) {
+		for (uint32_t i = 1; i < BACKOFF_EASE_BATCHES; i++)
+			heartbeat_on_batch(&h, &(struct backoff){.progress = i}, 1);
+	}
+	CU_ASSERT_EQUAL(h.passes, HEARTBEAT_CENSORED_PASSES);
+}
+
 static const struct unit_story stories[] = {
+    {"a censor cannot hide in short views", short_views_are_passes},
     {"a request that is passed over buys a dead primary no time", dead_primary_after_passes},
     {"a slow disk is waited for although a prompt liar seems to stand in", liar_withholds_votes},
     {"and although that liar has left every view", liar_leaves_every_view},

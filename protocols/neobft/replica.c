@@ -139,10 +139,19 @@ on_status(struct neobft *r, const struct message *m, struct outbox *out)
 		p->linked_ns = r->me.now_ns;
 	if (standing.early != 0) {
 		p->lagged_ns = r->me.now_ns;
+		p->stuck_ns = p->stuck_ns != 0 ? p->stuck_ns : r->me.now_ns;
 		return;
 	}
+	if (p->stuck_ns != 0)
+		p->write_ns = max_u64(p->write_ns, p->lagged_ns - p->stuck_ns);
+	p->stuck_ns = 0;
 	p->rank = max_u64(p->rank, standing.rank); /* a liar may replay an old one */
 	r->behind |= standing.rank > r->start.rank;
+	/* Answers wait for the disk, and would use up the envelopes that an early STATUS needs. */
+	if (disk_lag_is_long(&r->lag, &r->me) &&
+	    r->me.now_ns - p->answered_ns < r->me.config.view_timeout_ns)
+		return;
+	p->answered_ns = r->me.now_ns;
 	if (standing.rank < r->start.rank)
 		neobft_begin_show(r, replica_bit(h->sender), out);
 	if (standing.rank < r->start.rank || standing.stable < r->voted ||

@@ -142,7 +142,7 @@ neobft_view_on_change(struct neobft *r, const struct message_header *h, struct o
 		return;
 	if (stand_is_newer(&stand, &p->stand))
 		p->stand = stand;
-	if (stand.leaving.rank < r->start.rank)
+	if (stand.leaving.rank < r->start.rank && !disk_lag_is_long(&r->lag, &r->me))
 		neobft_begin_show(r, replica_bit(h->sender), out);
 	r->behind |= stand.leaving.rank > r->start.rank;
 	if (!r->active && h->view == r->me.view) {
@@ -388,6 +388,16 @@ cannot_begin(const struct neobft *r)
 	       (r->made.rank == r->me.view + 1 && r->made_from != r->start.rank);
 }
 
+/* A slow disk is waited for, but not one that takes far longer than it ever has. */
+static bool
+may_take_part(const struct neobft *r, uint32_t replica)
+{
+	const struct peer *p = &r->peers[replica];
+	uint64_t limit_ns = 2 * r->me.config.view_timeout_ns + 4 * p->write_ns;
+	bool hangs = p->stuck_ns != 0 && r->me.now_ns - p->stuck_ns > limit_ns;
+	return hangs ? !is_unlinked(r, replica) : is_linked(r, replica);
+}
+
 /*
  * The offer rests on a VIEW-CHANGE that this replica has missed, and whose sender is gone. Or it
  * needs a replica that has entered a view in between, and cannot confirm it.
@@ -401,7 +411,7 @@ offer_is_unprovable(const struct neobft *r)
 		if (stand->view == r->me.view && stand->leaving.rank > r->offered.offer.rank)
 			continue;
 		possible +=
-		    stand_counts(r, stand) ? stand->bound <= r->offered.seq : is_linked(r, i);
+		    stand_counts(r, stand) ? stand->bound <= r->offered.seq : may_take_part(r, i);
 	}
 	return possible < r->me.quorum;
 }
@@ -415,7 +425,7 @@ patience_ns(const struct neobft *r)
 {
 	replica_set staying = 0;
 	for (uint32_t i = 0; i < r->me.config.replicas_count; i++) {
-		if (is_linked(r, i) && r->peers[i].wish <= r->me.view)
+		if (may_take_part(r, i) && r->peers[i].wish <= r->me.view)
 			staying |= replica_bit(i);
 	}
 	bool led = r->active || (staying & replica_bit((uint32_t)neobft_leader(r))) != 0;

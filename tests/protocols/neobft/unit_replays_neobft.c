@@ -4,6 +4,8 @@
 
 #include "tests/support/scenario_replay.h"
 
+#include "protocols/neobft/replica.h"
+
 #define LOST	  .lasting = true, .act = SCENARIO_DROP
 #define WITHHOLDS .from = R(0), .to = CLIENTS | R(3), .at_ns = 90 * MS, LOST
 
@@ -86,7 +88,48 @@ stable_hides_a_checkpoint(void)
 	});
 }
 
+static bool
+view_is_left_in_time(struct sim *sim)
+{
+	for (uint16_t i = 0; i < 2; i++) {
+		struct neobft *r = sim->nodes[i].replica->shard->machines[0];
+		if (r->me.view != 0)
+			continue;
+		r->backoff.doublings = BACKOFF_DOUBLINGS_MAX; /* as after an outage */
+		if (sim->now_ns > 20 * MS + 14 * r->me.config.view_timeout_ns)
+			sim_fail(sim, "a hung disk counts for the quorum");
+	}
+	return false;
+}
+
+static void
+hung_disk_keeps_no_view(void)
+{
+	static const struct fault disk = {.kind = FAULT_SLOW_DISK,
+	    .from = R(3),
+	    .start_ns = 10 * MS,
+	    .end_ns = 1000 * MS,
+	    .amount = 1000 * MS};
+	scenario_tell(&(struct scenario){
+	    .id = "hung-disk",
+	    .clients = 2,
+	    .story = "one replica's disk hangs, and another loses the sequencer",
+	    .mode = "neobft",
+	    .disk = true,
+	    .operations = 200,
+	    .horizon_ns = 2100 * MS,
+	    .planned = &disk,
+	    .planned_count = 1,
+	    .rules =
+		{
+		    {.from = S(0), .to = R(2), .at_ns = 20 * MS, .act = SCENARIO_DROP},
+		    {.at_ns = 20 * MS, .when = view_is_left_in_time, .optional = true},
+		},
+	});
+}
+
 static const struct unit_story stories[] = {
+    STORY(hung_disk_keeps_no_view),
     STORY(requests_outrun_a_transfer),
     STORY(status_hides_a_view),
     STORY(stable_hides_a_checkpoint),

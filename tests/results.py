@@ -36,7 +36,7 @@ def first_words(test):
     """What a failed test said first: CUnit's first failure, or else its last line and origin."""
     said = (test.get("stdout") or "") + "\n" + (test.get("stderr") or "")
     lines = [line.strip() for line in said.splitlines() if line.strip()]
-    failures = [line for line in lines if re.match(r"\d+\. .+:\d+ +- |\S+: FAILED", line)]
+    failures = [line for line in lines if re.match(r"\d+\. .+:\d+ +- |\S+: FAILED|FAIL", line)]
     frames = re.findall(r'File ".*?([^/"]+)", line (\d+)', said)
     origin = " at " + ", ".join(f"{name}:{line}" for name, line in frames[-3:]) if frames else ""
     return (failures or lines[-1:] or ["it said nothing"])[0][:160] + origin

@@ -14,6 +14,7 @@
  * windows of which the median counts: other work on the machine takes our CPUs
  * away, and that must not decide.
  */
+#include <rte_log.h>
 #include <rte_mempool.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -596,6 +597,8 @@ main(int argc, char **argv)
 	if (launch_choose(&plan, &machine, &request) != 0 || signals_open(NULL) != 0 ||
 	    launch_eal(&plan) != 0 || launch_lcores(&lcores) != 0)
 		return EXIT_FAILURE;
+	/* DPDK's own stream allocates at its first line, which may be a late view change. */
+	(void)rte_openlog_stream(stderr);
 	clock_start(&time_base);
 	if (!cluster_make(&options, &lcores))
 		return EXIT_FAILURE;

@@ -96,6 +96,8 @@ enum preempt_age { PREEMPT_FIRST, PREEMPT_FORMER_LIFE, PREEMPT_LAST, PREEMPT_AGE
 
 /* The amount of a FAULT_PARTIAL_VECTOR that is always there, and leaves signatures alone. */
 enum { FAULT_VECTORS_ONLY = 1001 };
+/* From this amount on, a lie is told at every chance and never varies. The amount seeds it. */
+enum { FAULT_PERSISTENT = 1 << 20 };
 
 /* In a swarm's masks of nodes: whoever has this role when the fault begins, or the lie is told. */
 #define ROLE_LEADER  (UINT64_C(1) << 60)

@@ -272,7 +272,8 @@ lie_choose(struct sim_node *node, uint16_t to, const struct message_header *h, u
 		/* One draw for all receivers: those in the mask are told the same. */
 		*word = sim_draw(sim, 0x11e00ull << 8 | f->kind, occasion(node, f, h));
 		if (sim_chance(*word, f->amount)) {
-			*word = random_mix(*word);
+			node->persists = f->amount >= FAULT_PERSISTENT;
+			*word = random_mix(node->persists ? f->amount : *word);
 			sim->report->faults[f->kind]++;
 			return f;
 		}
@@ -643,6 +644,20 @@ lie_is_roused(const struct sim_node *node, const struct datagram *list, uint32_t
 	return roused;
 }
 
+/* A complaint about the present leader, whatever that does. Modes differ in its view and proof. */
+static bool
+alarm_invent(const struct sim *sim, struct lie_letter *letter)
+{
+	uint32_t types = sim->config->protocol.known->alarm;
+	uint64_t word = random_mix(sim->now_ns);
+	if (types == 0)
+		return false;
+	letter->header->type = (uint8_t)(MESSAGE_PROTOCOL + set_first(types));
+	letter->header->view = sim->view_common + word % 2;
+	letter->proof = word / 2 % 2 != 0 ? PROOF_SIGNATURE : letter->proof;
+	return true;
+}
+
 void
 lie_invent(struct sim_node *node, const struct fault *fault, uint64_t number)
 {
@@ -664,6 +679,13 @@ lie_invent(struct sim_node *node, const struct fault *fault, uint64_t number)
 	if (!sim_chance(word, amount))
 		return;
 	word = random_mix(word);
+	node->persists = fault->amount >= FAULT_PERSISTENT;
+	if (node->persists) {
+		if (sim->now_ns - node->persisted_ns < sim->options.view_timeout_ns / 8)
+			return;
+		node->persisted_ns = sim->now_ns;
+		word = random_mix(fault->amount) | 1;
+	}
 	check(lie_open(sim, &letter, &blank, sizeof(blank)));
 	letter.proof = sim->plan.protocol.protocol_proof;
 	/* Whatever proof it comes to have. */
@@ -671,7 +693,9 @@ lie_invent(struct sim_node *node, const struct fault *fault, uint64_t number)
 	uint32_t merkle = proof_size(PROOF_MERKLE + MERKLE_DEPTH_MAX, sim->replicas_count);
 	letter.body_room =
 	    sim->plan.envelope_size - (uint32_t)sizeof(blank) - (vector > merkle ? vector : merkle);
-	if (lies == NULL || lies->invent == NULL || !lies->invent(node, &letter, random_mix(word)))
+	bool alarms = node->persists && fault->amount % 2 == 0 && alarm_invent(sim, &letter);
+	if (!alarms && (lies == NULL || lies->invent == NULL ||
+			   !lies->invent(node, &letter, random_mix(word))))
 		return;
 	sim->report->faults[FAULT_INVENT]++;
 	/* The same to all of them: each is sealed for its receiver. */

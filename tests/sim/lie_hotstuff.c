@@ -463,8 +463,11 @@ status_invent(struct sim_node *node, struct lie_letter *letter, uint64_t word)
 	    .high = word & 1 ? word >> 24 & 255 : word >> 24,
 	    .nonce = word & 2 ? word >> 32 : 0,
 	};
-	(void)node;
 	letter->header->type = HOTSTUFF_STATUS;
+	if (node->persists) { /* a call for blocks that never ends */
+		letter->header->seq = UINT32_MAX;
+		status.nonce = 1;
+	}
 	memcpy(letter->body, &status, sizeof(status));
 	letter->body_size = sizeof(status);
 	return true;

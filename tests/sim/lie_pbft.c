@@ -55,6 +55,14 @@ certificate(struct sim_node *node, struct lie_letter *letter, uint64_t word)
 	if (sizeof(head) + (head.checkpoints_count + claims) * sizeof(*e) != letter->body_size)
 		return false;
 	e += head.checkpoints_count;
+	if (node->persists && (word >> 16) % 2 == 0) { /* a checkpoint that nobody has */
+		head = (struct view_change_head){.life = head.life,
+		    .stable = head.stable + (uint64_t)INTERVALS_AHEAD *
+						node->sim->plan.protocol.checkpoint_interval};
+		memcpy(letter->body, &head, sizeof(head));
+		letter->body_size = sizeof(head);
+		return true;
+	}
 	if (node->sim->config->search && (word >> 2) % 2 == 0) {
 		uint32_t kept = word % 2 == 0 ? head.prepared_count : 0;
 		if ((word >> 3) % 4 != 0 || !signature_omit(node->sim, letter))

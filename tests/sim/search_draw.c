@@ -23,6 +23,7 @@ enum {
 	ROUNDS_ROOM = 2000, /* no phase begins after so many faults */
 	LEAST_CLUSTERS = 8,
 	LEAPS_SIEGE = 500,
+	OBSTRUCTION_ODDS = 24, /* one in so many endings in which liars go on */
 	INTERVAL_LONG = 64,
 	AUDIT_EVERY = 32,
 };
@@ -820,7 +821,11 @@ search_ending_draw(uint64_t seed, enum search_liars liars)
 	/* A liar's first lie may be its best, so many are tried from states that have seen none. */
 	if (adversary.has_puppets && chance(d, 70))
 		puppets_move(d);
-	if (liars == SEARCH_LIARS_GO_ON && chance(d, 55)) {
+	if (liars == SEARCH_LIARS_GO_ON && !adversary.has_puppets && d->liars != 0 &&
+	    random_mix(seed) % OBSTRUCTION_ODDS == 0) {
+		search_obstruction_ending(d);
+		ending = ENDING_PLAIN;
+	} else if (liars == SEARCH_LIARS_GO_ON && chance(d, 55)) {
 		search_policy_move(d);
 		ending = ENDING_PLAIN;
 	} else if (liars == SEARCH_LIARS_GO_ON && chance(d, 60)) {

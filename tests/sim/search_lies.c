@@ -161,3 +161,69 @@ search_policy_move(struct drawer *d)
 	step_now(d, 4);
 	ANY_OF(d, policies)(d, one_of(d, d->replicas & ~d->liars));
 }
+
+/* ---- Obstruction ---------------------------------------------------------------- */
+
+/* A random lie soon leaves a gap in which a view succeeds. These do not. */
+static void
+persistent_lies_draw(struct drawer *d)
+{
+	static const enum fault_kind kinds[] = {FAULT_CERTIFICATE, FAULT_BATCH, FAULT_INVENT};
+	const struct protocol_traits *known = d->sim->config->protocol.known;
+	uint32_t proposals = sim_type_mask(d->model->leader_type);
+	uint32_t votes = (known->slot_votes | sim_type_mask(known->vote_type)) & ~proposals;
+	uint32_t withheld = chance(d, 70) ? votes : 0;
+	types_withhold(d, d->replicas, withheld | (chance(d, 70) ? proposals : 0));
+	if (chance(d, 30))
+		types_withhold(d, victims_draw(d), d->model->alarm | d->model->leaving);
+	if (chance(d, 70))
+		lasting_add(d, lie_to(d, FAULT_CENSOR, d->clients));
+	if (chance(d, 70))
+		lasting_add(d, lie_to(d, FAULT_SILENT, d->clients));
+	for (uint32_t i = 0; i < sizeof(kinds) / sizeof(kinds[0]); i++) {
+		struct fault f = lie_to(d, kinds[i], chance(d, 60) ? d->replicas : victims_draw(d));
+		f.amount = FAULT_PERSISTENT + below(d, FAULT_PERSISTENT);
+		if (chance(d, 50) && (d->model->own_lies || f.kind == FAULT_BATCH))
+			lasting_add(d, f);
+	}
+}
+
+void
+search_obstruction_ending(struct drawer *d)
+{
+	replica_set correct = d->replicas & ~d->liars;
+	replica_set slow = one_of(d, correct);
+	struct fault batches = {.kind = FAULT_SLOW_BATCHES, .from = correct, .to = correct};
+	search_earlier_faults_end(d);
+	step_now(d, 8);
+	if (twins_of(d) != 0)
+		lasting_add(d, (struct fault){.kind = FAULT_CRASH, .from = twins_of(d)});
+	persistent_lies_draw(d);
+	if (d->model->durable && chance(d, 80))
+		add(d, (struct fault){.kind = FAULT_SLOW_DISK,
+			   .from = slow,
+			   .amount = PICK(&d->random, 1, 6, 16, 28) * d->timeout_ns / 4});
+	else
+		batches.amount = PICK(&d->random, 3, 5, 9) * d->timeout_ns / 2;
+	/* Only the slow replica has the last entries when the view fails. */
+	if (chance(d, 50)) {
+		add(d, (struct fault){.kind = FAULT_UNHEARD,
+			   .from = d->all,
+			   .to = d->replicas & ~slow,
+			   .amount = sim_normal_case(d->sim) | FAULT_ORDERED});
+		wait_for(d, CUE_TIME);
+		if (d->sequencers != 0)
+			add(d, (struct fault){.kind = FAULT_AMNESIA,
+				   .from = d->sequencers,
+				   .end_ns = d->model->delay_ns});
+		wait_for(d, CUE_LEFT);
+		wait_for(d, CUE_TIME);
+		if (d->model->durable && chance(d, 50))
+			add(d, (struct fault){.kind = FAULT_POWER, .from = correct & ~slow});
+	}
+	step_now(d, 1);
+	add(d, batches);
+	/* The service bound allows a liar one long turn, not one in each instance. */
+	if (d->sim->options.instances > 1)
+		lasting_add(d, (struct fault){.kind = FAULT_CRASH, .from = d->liars});
+}

@@ -112,8 +112,8 @@ search_clock_move(struct drawer *d)
 
 /* ---- Endings -------------------------------------------------------------------- */
 
-static void
-earlier_faults_end(struct drawer *d)
+void
+search_earlier_faults_end(struct drawer *d)
 {
 	d->step.step += STEPS_OUTLASTED;
 	wait_for(d, CUE_ANSWERED);
@@ -132,7 +132,7 @@ search_idle_ending(struct drawer *d)
 	replica_set apart = one_of(d, d->replicas & ~d->liars);
 	replica_set others = d->replicas & ~apart;
 	if (chance(d, 70))
-		earlier_faults_end(d);
+		search_earlier_faults_end(d);
 	step_now(d, 8);
 	add(d, (struct fault){.kind = FAULT_ONE_WAY, .from = d->all, .to = d->clients});
 	add(d, (struct fault){.kind = FAULT_LOAD, .amount = d->sim->options.clients});
@@ -163,7 +163,7 @@ void
 search_setback_ending(struct drawer *d)
 {
 	replica_set laggard = one_of(d, d->replicas & ~d->liars);
-	earlier_faults_end(d);
+	search_earlier_faults_end(d);
 	step_now(d, 4);
 	add(d, (struct fault){.kind = FAULT_PARTITION, .from = laggard, .to = d->all});
 	wait_for(d, CUE_LOADED);
@@ -193,7 +193,7 @@ search_orphan_ending(struct drawer *d)
 	replica_set ahead = one_of(d, d->replicas);
 	replica_set orphan = one_of(d, d->replicas & ~ahead & ~d->liars);
 	replica_set others = d->replicas & ~ahead & ~orphan;
-	earlier_faults_end(d);
+	search_earlier_faults_end(d);
 	wait_for(d, CUE_LOADED);
 	step_now(d, 7);
 	unheard_add(d, orphan, entries);
@@ -221,7 +221,7 @@ void
 search_disks_ending(struct drawer *d)
 {
 	uint64_t write_ns = PICK(&d->random, 2, 4, 8, 8) * d->timeout_ns;
-	earlier_faults_end(d);
+	search_earlier_faults_end(d);
 	step_now(d, 2);
 	add(d, (struct fault){.kind = FAULT_SLOW_DISK,
 		   .from = chance(d, 50) ? ROLE_BACKUPS : d->replicas,
@@ -256,7 +256,7 @@ search_clock_ending(struct drawer *d)
 	struct fault away = {
 	    .kind = PICK(&d->random, FAULT_PAUSE, FAULT_PAUSE, FAULT_PARTITION), .to = d->all};
 	away.from = one_of(d, d->replicas & ~host);
-	earlier_faults_end(d);
+	search_earlier_faults_end(d);
 	wait_ns(d, TIMEOUTS_OUTLASTED * d->timeout_ns);
 	add(d, (struct fault){.kind = FAULT_LEADER, .from = host, .to = host});
 	step_now(d, 8);

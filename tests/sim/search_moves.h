@@ -55,6 +55,8 @@ void search_clock_move(struct drawer *d);
 
 /* Endings: no phase can follow them. */
 
+/* Skips so many steps that all faults end which a step ends. */
+void search_earlier_faults_end(struct drawer *d);
 /* Replies are lost, so no request is new. A replica is set apart, and then another one fails. */
 void search_idle_ending(struct drawer *d);
 /* A laggard catches up faster than its disk, and loses power. Liars repeat what it claimed. */
@@ -69,5 +71,7 @@ void search_batches_ending(struct drawer *d);
 void search_clock_ending(struct drawer *d);
 /* search_lies.c: the liars take over a working cluster, and keep to one policy for good. */
 void search_policy_move(struct drawer *d);
+/* search_lies.c: a correct disk or all batches are slow, and the liars repeat the same few lies. */
+void search_obstruction_ending(struct drawer *d);
 
 #endif

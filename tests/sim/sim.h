@@ -331,8 +331,10 @@ struct sim_node {
 	bool hasty;	    /* a tentative answer was in its last burst */
 	uint64_t sends;	    /* so far: numbers the lies */
 	bool roused;	    /* its last burst was not of other liars' messages alone */
-	uint64_t adoptions; /* states that it has taken from others, as invariants.c last saw */
-	uint64_t adopted;   /* the position of the last one */
+	bool persists;	    /* the lie that it is making is a FAULT_PERSISTENT one */
+	uint64_t persisted_ns; /* when it last invented such a lie */
+	uint64_t adoptions;    /* states that it has taken from others, as invariants.c last saw */
+	uint64_t adopted;      /* the position of the last one */
 	uint32_t old_count;
 	struct packet *old[SIM_OLD_MAX]; /* what a liar sent or saw before */
 };

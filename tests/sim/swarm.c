@@ -511,12 +511,19 @@ latency_judge(struct sim *sim)
 		    late, SPEED_ROUNDS);
 }
 
+/* Each of a liar's turns can take the longest timeout twice. */
+static uint64_t
+adapt_timeouts(const struct sim *sim)
+{
+	uint64_t liars = set_count(sim->liars & set_below(sim->replicas_count));
+	return (1 + liars) * ADAPT_TIMEOUTS + sim->config->grace;
+}
+
 /* False: the time is up first. */
 static bool
 answers_await(struct sim *sim, uint64_t count)
 {
-	uint64_t end_ns =
-	    sim->now_ns + (ADAPT_TIMEOUTS + sim->config->grace) * sim->options.view_timeout_ns;
+	uint64_t end_ns = sim->now_ns + adapt_timeouts(sim) * sim->options.view_timeout_ns;
 	count += sim_answers_count(sim);
 	sim->steps_max += (uint64_t)ADAPT_TIMEOUTS * STEP_EVENTS;
 	while (sim_answers_count(sim) < count && sim->now_ns < end_ns)
@@ -526,21 +533,24 @@ answers_await(struct sim *sim, uint64_t count)
 
 /*
  * All other faults end. Timeouts must then grow until batches get through, even if empty proposals
- * and view changes are quick.
+ * and view changes are quick. Beside liars a slow disk stays, too.
  */
 static void
 slow_batches_judge(struct sim *sim, struct fault f)
 {
-	if (sim->liars != 0 || sim->service.impaired != 0 || play.reached != 0)
+	replica_set liars = sim->liars & set_below(sim->replicas_count);
+	if ((sim->liars != 0 && liars == 0) || sim->service.impaired != 0 || play.reached != 0)
 		return;
 	for (uint32_t i = 0; i < sim->active_count; i++) {
-		if (sim->schedule.list[sim->active[i]].end_ns != FAULT_NEVER)
+		const struct fault *other = &sim->schedule.list[sim->active[i]];
+		if (other->end_ns != FAULT_NEVER && (other->kind != FAULT_SLOW_DISK || liars == 0))
 			sim_fault_end(sim, sim->active[i]);
 	}
 	faults_turn(sim);
 	if (!answers_await(sim, sim->options.clients))
-		sim_fail(sim, "service: all faults are over, and clients wait for %d view timeouts",
-		    ADAPT_TIMEOUTS);
+		sim_fail(sim,
+		    "service: the network is sound, and clients wait for %" PRIu64 " view timeouts",
+		    adapt_timeouts(sim));
 	/*
 	 * If heartbeats queue behind it, a batch must cross its link within a timeout
 	 * (docs/internals/transport.md). Sequencers have links of their own.
@@ -553,8 +563,9 @@ slow_batches_judge(struct sim *sim, struct fault f)
 	for (uint32_t i = 0; served && i <= sim->options.clients; i++)
 		served = answers_await(sim, 1);
 	if (!served)
-		sim_fail(sim, "service: batches are slow, and clients wait for %d view timeouts",
-		    ADAPT_TIMEOUTS);
+		sim_fail(sim,
+		    "service: batches are slow, and clients wait for %" PRIu64 " view timeouts",
+		    adapt_timeouts(sim));
 	play.drained_ns = max_u64(play.drained_ns, sim->now_ns + 2 * f.amount);
 }
 

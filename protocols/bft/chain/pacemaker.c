@@ -88,7 +88,11 @@ view_is_viable(const struct chain *r, uint64_t view)
 		needed |= replica_bit(leader_of(r, view + 1));
 	struct column given_up =
 	    COLUMN_OF(r->timeouts, entry.header.view, r->me.config.replicas_count);
-	return heartbeat_view_is_viable(&r->heartbeat, needed, column_at_least(given_up, view));
+	replica_set left = column_at_least(given_up, view);
+	/* Beside a liar, the consecutive views of a commit may need a leader with a slow disk. */
+	if (r->backoff.doublings == BACKOFF_DOUBLINGS_MAX)
+		needed &= ~r->heartbeat.late | left;
+	return heartbeat_view_is_viable(&r->heartbeat, needed, left);
 }
 
 static uint64_t

@@ -332,9 +332,9 @@ may_fill(const struct chain *r)
  * (Where leaders stay, who recovers waits for the next one: no block of this one's helps.)
  */
 static bool
-tail_waits(const struct chain *r)
+tail_waits(const struct chain *r, bool helps)
 {
-	if (is_awaited(r) && !r->me.config.stable_leader)
+	if (helps && is_awaited(r) && !r->me.config.stable_leader)
 		return true;
 	/* Fillers add nothing for siblings, but whoever timed out may have missed the last commit.
 	 */
@@ -480,9 +480,11 @@ propose_deadline(const struct chain *r)
 	if (fill)
 		return max_u64(
 		    held_ns, batcher_deadline(&r->requests, max_u64(lead_ns, partial_deadline(r))));
-	if (!tail_waits(r) || waits_for_room(r))
+	/* A liar can ask for blocks without end, so an old request's room comes first. */
+	uint64_t room_ns = room_deadline(r);
+	if (!tail_waits(r, room_ns == 0) || waits_for_room(r))
 		return TIME_NEVER;
-	held_ns = max_u64(held_ns, room_deadline(r));
+	held_ns = max_u64(held_ns, room_ns);
 	return max_u64(held_ns, max_u64(lead_ns, empty_deadline(r)));
 }
 

@@ -8,6 +8,7 @@
 #include "protocols/bft/lanes/inner.h"
 #include "protocols/common/batcher.h"
 #include "protocols/common/outlines.h"
+#include "protocols/common/timers.h"
 
 enum {
 	DRAFT_TICKS = 2,
@@ -116,6 +117,16 @@ head_advance(struct lanes *l, struct data_lane *lane)
 	lanes_refresh(l, lane);
 }
 
+/* A liar can make any slow batch look forked, so each reset gives the next batch more time. */
+static void
+patience_adapt(struct lanes *l, const struct data_lane *own, uint64_t position)
+{
+	if (era_after(position) != era_after(own->cursor))
+		l->doublings += l->doublings < BACKOFF_DOUBLINGS_MAX;
+	else if (own->stuck_ticks <= LANES_TICKS)
+		l->doublings -= l->doublings > 0;
+}
+
 void
 lanes_cursor_move(struct lanes *l, struct data_lane *lane, const struct lanes_tip *to)
 {
@@ -126,6 +137,8 @@ lanes_cursor_move(struct lanes *l, struct data_lane *lane, const struct lanes_ti
 		held_drop(l, p);
 		*p = (struct lanes_place){0};
 	}
+	if (l->begun && lane->author == l->me->config.self)
+		patience_adapt(l, lane, to->position);
 	if (era_after(to->position) != era_after(lane->cursor)) {
 		lane->resetters = 0;
 		l->unshown &= ~replica_bit(lane->author);

@@ -151,6 +151,7 @@ struct lanes {
 	uint32_t draft_ticks; /* left for the own batch to come back signed; 0: there is none */
 	uint64_t missing_ns;  /* since when `missing` is not empty */
 	uint64_t executed_ns; /* when execution last advanced, or was not behind a checkpoint */
+	uint32_t doublings;   /* of the wait before the own lane is reset */
 	uint64_t voted_ns;
 	uint64_t tick_ns;
 	uint64_t sweep_ns;

@@ -81,9 +81,9 @@ lane_tick(struct lanes *l, struct data_lane *lane)
 
 /* An author that has lost its memory may have forked its lane so that no branch gets the votes. */
 static bool
-is_forked(const struct data_lane *own)
+is_forked(const struct lanes *l, const struct data_lane *own)
 {
-	return own->stuck_ticks > LANES_TICKS && own->head > own->cursor &&
+	return own->stuck_ticks >> l->doublings > LANES_TICKS && own->head > own->cursor &&
 	       own->proven == own->cursor && (own->dissenters | own->ahead) != 0;
 }
 
@@ -108,7 +108,7 @@ lanes_tick(struct lanes *l, struct outbox *out)
 	l->tick_ns = l->me->now_ns + l->me->config.view_timeout_ns / LANES_TICKS;
 	for (uint32_t i = 0; i < l->n; i++)
 		lane_tick(l, &l->of[i]);
-	if (is_forked(own) && !set_has(own->resetters, own->author) && RULE(LANES_NO_RESET))
+	if (is_forked(l, own) && !set_has(own->resetters, own->author) && RULE(LANES_NO_RESET))
 		l->unshown |= replica_bit(own->author);
 	state_fetch(l, out);
 	/* A draft's requests have no carrier yet. Even a message to oneself can be lost. */

@@ -285,7 +285,7 @@ help_for_a_liar_leaves_room(void)
 			{.type = BFT_CHECKPOINT,
 			    .lasting = true,
 			    .act = SCENARIO_DELAY,
-			    .amount = TIMEOUT_NS / 32},
+			    .amount = TIMEOUT_NS / 4},
 		    }};
 		struct sim_report report;
 		leaders_stay = false;

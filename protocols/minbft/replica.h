@@ -237,6 +237,7 @@ struct minbft {
 	bool isolated; /* no quorum with usable clocks is heard, so no other view helps either */
 	bool untimely; /* a batch was refused for its time since the view last made progress */
 	struct backoff backoff;
+	struct churn churn;
 	uint64_t tick_ns;
 	uint64_t tick_at_ns;
 	uint64_t tick;

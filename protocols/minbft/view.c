@@ -15,8 +15,9 @@ static uint64_t
 timeout_ns(const struct minbft *r)
 {
 	uint32_t least = r->views_failed != 0 ? minbft_budget_doublings(r) : 0;
-	return timer_doubled(
-	    r->me.config.view_timeout_ns, max_u32(least, r->futile ? 0 : r->backoff.doublings));
+	return max_u64(churn_timeout_ns(&r->churn, &r->me),
+	    timer_doubled(r->me.config.view_timeout_ns,
+		max_u32(least, r->futile ? 0 : r->backoff.doublings)));
 }
 
 /* Was the primary's next batch refused for its time? It cannot be retracted. */
@@ -55,14 +56,16 @@ view_judge(struct minbft *r)
 		    r->heartbeat.disk_ns[i] > r->me.config.view_timeout_ns / 4)
 			writing |= replica_bit(i);
 	}
+	bool led = (linked & primary) != 0 && !next_is_untimely(r);
+	churn_tick(&r->churn, &r->me, &r->backoff, r->said.change,
+	    led && quorum_count(linked | writing) >= r->me.quorum);
 	/* They may as well be dead, so they count only where a censor would otherwise keep leading.
 	 */
 	if (r->heartbeat.passes < HEARTBEAT_CENSORED_PASSES)
 		writing = 0;
 	minbft_probe_judge(r);
 	r->isolated = quorum_count(heard) < r->me.quorum;
-	r->futile = quorum_count(linked | writing) < r->me.quorum || (linked & primary) == 0 ||
-		    next_is_untimely(r);
+	r->futile = quorum_count(linked | writing) < r->me.quorum || !led;
 }
 
 /* ---- REQ-VIEW-CHANGE ------------------------------------------------------------------ */

@@ -23,6 +23,7 @@
 #ifndef OSKR_PROTOCOLS_NEOBFT_REPLICA_H
 #define OSKR_PROTOCOLS_NEOBFT_REPLICA_H
 
+#include "protocols/bft/churn.h"
 #include "protocols/bft/lag.h"
 #include "protocols/bft/signers.h"
 #include "protocols/common/fetch.h"
@@ -190,6 +191,7 @@ struct neobft {
 	uint8_t tail32[32]; /* that state's digest, once it is executed */
 	uint64_t change_ns; /* when the change began */
 	struct backoff backoff;
+	struct churn churn;
 	struct lag log_lag;
 	struct disk_lag lag;
 	uint64_t eased_ns;	  /* when the view began, or the timeout was halved last */

@@ -376,18 +376,6 @@ is_starved(const struct neobft *r)
 		   r->me.now_ns - r->top_ns > r->me.config.view_timeout_ns);
 }
 
-/* Can the view not begin, however long it is given? */
-static bool
-cannot_begin(const struct neobft *r)
-{
-	const struct source *s = &r->sources[neobft_sequencer_of(&r->me.config, r->me.view)];
-	if (neobft_awaits_state(r))
-		return false;
-	return !neobft_source_is_alive(r, s) || is_unlinked(r, neobft_leader(r)) ||
-	       (r->offered.present && r->offered.offer.life != s->life) ||
-	       (r->made.rank == r->me.view + 1 && r->made_from != r->start.rank);
-}
-
 /* A slow disk is waited for, but not one that takes far longer than it ever has. */
 static bool
 may_take_part(const struct neobft *r, uint32_t replica)
@@ -396,6 +384,21 @@ may_take_part(const struct neobft *r, uint32_t replica)
 	uint64_t limit_ns = 2 * r->me.config.view_timeout_ns + 4 * p->write_ns;
 	bool hangs = p->stuck_ns != 0 && r->me.now_ns - p->stuck_ns > limit_ns;
 	return hangs ? !is_unlinked(r, replica) : is_linked(r, replica);
+}
+
+/* Can the view not begin, however long it is given? */
+static bool
+cannot_begin(const struct neobft *r)
+{
+	const struct source *s = &r->sources[neobft_sequencer_of(&r->me.config, r->me.view)];
+	if (neobft_awaits_state(r))
+		return false;
+	/* A slow leader may be the only one that can offer what this replica cannot show. */
+	uint32_t leader = (uint32_t)neobft_leader(r);
+	bool needed = r->unproven != 0 && r->unproven <= r->top && may_take_part(r, leader);
+	return !neobft_source_is_alive(r, s) || (is_unlinked(r, leader) && !needed) ||
+	       (r->offered.present && r->offered.offer.life != s->life) ||
+	       (r->made.rank == r->me.view + 1 && r->made_from != r->start.rank);
 }
 
 /*
@@ -431,7 +434,7 @@ patience_ns(const struct neobft *r)
 	bool led = r->active || (staying & replica_bit((uint32_t)neobft_leader(r))) != 0;
 	led &= r->active || !r->offered.present || !offer_is_unprovable(r);
 	bool viable = neobft_awaits_state(r) || (led && quorum_count(staying) >= r->me.quorum);
-	return viable ? neobft_timeout_ns(r) : r->me.config.view_timeout_ns;
+	return viable ? neobft_timeout_ns(r) : churn_timeout_ns(&r->churn, &r->me);
 }
 
 /* The doubled timeout is for slow networks. A view that has visibly failed gets the plain one. */
@@ -448,7 +451,7 @@ is_expired(struct neobft *r)
 			return true;
 	}
 	if (r->futile || starved)
-		return age_ns > r->me.config.view_timeout_ns;
+		return age_ns > churn_timeout_ns(&r->churn, &r->me);
 	uint64_t wait_ns = patience_ns(r);
 	/* A log that only other replicas can supply may grow at a liar's pace. */
 	uint64_t stuck_ns = r->me.now_ns - min_u64(r->top_ns, r->kept_ns);
@@ -492,9 +495,25 @@ neobft_view_is_doubted(const struct neobft *r)
 	       r->me.now_ns - r->trusted_ns > r->me.config.view_timeout_ns;
 }
 
+/* Are the sequencer, the leader and a quorum there? Each is judged by its own messages alone. */
+static bool
+is_viable(const struct neobft *r)
+{
+	const struct source *s = &r->sources[neobft_sequencer_of(&r->me.config, r->me.view)];
+	replica_set staying = 0;
+	for (uint32_t i = 0; i < r->me.config.replicas_count; i++) {
+		if (is_linked(r, i) && r->peers[i].wish <= r->me.view)
+			staying |= replica_bit(i);
+	}
+	bool led = r->active ? !is_starved(r)
+			     : neobft_source_is_alive(r, s) && set_has(staying, neobft_leader(r));
+	return led && quorum_count(staying) >= r->me.quorum;
+}
+
 void
 neobft_view_tick(struct neobft *r, struct outbox *out)
 {
+	churn_tick(&r->churn, &r->me, &r->backoff, r->me.view, is_viable(r));
 	if (!is_challenged(r))
 		r->trusted_ns = r->me.now_ns;
 	if (!r->active || !is_outrun(r))

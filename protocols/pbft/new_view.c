@@ -106,7 +106,7 @@ new_view_is_undecidable(struct pbft *r)
 	/* A primary makes no second NEW-VIEW, and cannot repeat one whose own copy is lost. */
 	if (r->made == r->me.view && heartbeat_own_is_lost(&r->heartbeat, r->made_ns))
 		return true;
-	return (r->heartbeat.alive & ~held) == 0 &&
+	return ((r->heartbeat.alive | r->heartbeat.late) & ~held) == 0 &&
 	       !decide(&config, set, members_parse(r, held, set), &r->check_decision);
 }
 

@@ -225,6 +225,7 @@ struct pbft {
 	uint64_t tick_committed;
 	uint32_t tick_quiet;	/* ticks in a row at which nothing had moved */
 	struct backoff backoff; /* its progress: batches that this view accepted */
+	struct churn churn;
 
 	/* Work left over for the next step. */
 	uint64_t reprepare_next; /* slots of the new view yet to be prepared; 0: none */

@@ -50,8 +50,9 @@ timeout_ns(const struct pbft *r)
 	if (doublings > HEARTBEAT_BACKOFF_FREE &&
 	    (r->active ? r->refused > r->committed : r->undecidable))
 		doublings = HEARTBEAT_BACKOFF_FREE;
-	return heartbeat_timeout_ns(
-	    &r->heartbeat, doublings, COLUMN(r->asked, r->me.config.replicas_count));
+	return max_u64(churn_timeout_ns(&r->churn, &r->me),
+	    heartbeat_timeout_ns(
+		&r->heartbeat, doublings, COLUMN(r->asked, r->me.config.replicas_count)));
 }
 
 static bool

@@ -39,6 +39,7 @@ patience_ends(const struct zyzzyva *r)
 	    (r->active ? r->refused > r->top : new_view_is_lost(r)))
 		doublings = HEARTBEAT_BACKOFF_FREE;
 	uint64_t wait_ns = heartbeat_timeout_ns(&r->heartbeat, doublings, replica_asked(r));
+	wait_ns = max_u64(wait_ns, churn_timeout_ns(&r->churn, &r->me));
 	if (r->silent || r->moving || r->stranded)
 		return TIME_NEVER;
 	if (resignation_ends(&r->heartbeat.resignation, &r->me, r->me.view))
@@ -179,10 +180,6 @@ hates_judge(struct zyzzyva *r, struct outbox *out)
 	replica_set mask = haters(r, r->me.view);
 	if (quorum_count(mask) < quorum_weak(r->me.config.faults) || r->silent)
 		return;
-	/* Also if what it waited for came while its HATE was under way: the timeout was too short.
-	 */
-	if (r->hating || r->peers[r->me.config.self].hated > r->me.view)
-		backoff_on_failure(&r->backoff, BACKOFF_DOUBLINGS_MAX);
 	leave_begin(r, r->me.view + 1,
 	    "leaves view %lu for %lu, executed %lu: f + 1 hate its primary", out);
 	r->hates_due = enough_haters(r, mask);

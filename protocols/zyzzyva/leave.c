@@ -38,6 +38,9 @@ leave_begin(struct zyzzyva *r, uint64_t view, const char *cause, struct outbox *
 {
 	check(view > r->me.view);
 	outbox_note(out, cause, r->me.view, view, r->executed);
+	/* Its HATE may have ended the view, whichever message tells it of that first. */
+	if (r->hating || r->peers[r->me.config.self].hated > r->me.view)
+		backoff_on_failure(&r->backoff, BACKOFF_DOUBLINGS_MAX);
 	if (r->active && !resignation_ends(&r->heartbeat.resignation, &r->me, r->me.view))
 		signing_on_failure(&r->signing, &r->requests, r->backoff.doublings, out);
 	r->me.view = view;
@@ -290,7 +293,8 @@ members_choose(const struct zyzzyva *r)
 		suspect = member_suspected(r, members);
 	}
 	uint64_t wait_ns = replica_timeout_ns(r) / 4;
-	if ((r->heartbeat.alive & ~changes_held(&r->changes)) == 0) /* nobody else is heard */
+	replica_set expected = r->heartbeat.alive | r->heartbeat.late;
+	if ((expected & ~changes_held(&r->changes)) == 0) /* nobody else is heard */
 		wait_ns = min_u64(wait_ns, r->me.config.view_timeout_ns / 2);
 	bool early = r->full_ns == 0 || r->me.now_ns - r->full_ns < wait_ns;
 	return suspect != 0 && early ? 0 : members;

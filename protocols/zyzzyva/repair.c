@@ -130,6 +130,7 @@ repair_tick(struct zyzzyva *r, struct outbox *out)
 	signing_tick(&r->signing, &r->requests, moved, out);
 	heartbeat_tick(
 	    &r->heartbeat, &(struct heartbeat_status){r->backoff.doublings, r->silent, moved}, out);
+	heartbeat_churn_tick(&r->heartbeat, &r->churn, &r->backoff, replica_asked(r));
 	if (replica_speaks(r) && replica_leads(r) && heartbeat_disk_is_slow(&r->heartbeat))
 		leave_begin(r, r->me.view + 1,
 		    "leaves view %lu for %lu, executed %lu: its own disk is slow", out);
@@ -216,6 +217,20 @@ relays_in_turn(const struct zyzzyva *r, uint64_t question)
 	return replica_leads(r) || turn % r->me.config.replicas_count < RELAYERS;
 }
 
+/*
+ * A replica that has left alone follows only by stable checkpoints, and may be unable to show why
+ * it left. An idle log has to be moved for it.
+ */
+static void
+leaver_help(struct zyzzyva *r, const struct status_body *b, uint64_t view)
+{
+	bool idle = r->active && r->told_until <= r->stable &&
+		    r->me.now_ns - r->progress_ns >= 4 * r->me.config.view_timeout_ns;
+	if (idle && view > r->me.view && b->active == 0 && b->executed != r->executed &&
+	    r->top > r->stable)
+		rejoin_probe_quorum(r);
+}
+
 void
 repair_on_message(struct zyzzyva *r, const struct message *m)
 {
@@ -236,6 +251,7 @@ repair_on_message(struct zyzzyva *r, const struct message *m)
 	rejoin_on_status(r, from, m->header->view, &b);
 	/* Before it is answered: see decide.h. */
 	leave_meet(r, from, b.life);
+	leaver_help(r, &b, m->header->view);
 	rejoin_wish(r, from, &b, newest);
 	news(r, &b, m->header->view);
 	/* The answer under way may be to a replayed FILL-HOLE. */

@@ -250,6 +250,7 @@ struct zyzzyva {
 	uint64_t tick_executed;
 	uint64_t question; /* the number of the last own STATUS or VOUCH */
 	struct backoff backoff;
+	struct churn churn;
 
 	/* Work left over for the next step. */
 	replica_set answers; /* peers that are owed something, mask */

@@ -7,6 +7,8 @@ The fields of a case in cases.toml:
     file, fixed  the expression that fixes the fault
     faulty       what replaces it when a program of this directory runs with OSKR_UNFIXED=CASE
     failure      part of the message with which the run must then fail
+    views        instead: only then does it reach this view, where protocols/bft/churn.h rescues it
+    also         another case, whose fix would hide the fault and is undone too
     run, seed    the simulator's options
     faults       its schedule, if the seed is not to draw one; a long one is in schedules/
     suite        instead of these three: unit_SUITE.c has a story with the name of the case
@@ -17,6 +19,7 @@ try that many from `seed` on, or write a story.
     regressions.py names | files | rewrite FILE | check BUILD/tests/regressions CASE [SEEDS]
 """
 import os
+import re
 import subprocess
 import sys
 import tomllib
@@ -35,8 +38,10 @@ def rewrite(file):
     text = (ROOT / file).read_text(encoding="utf-8")
     for name, case in CASES.items():
         if case["file"] == file:
+            undone = " || ".join(f'UNFIXED("{other}")' for other in CASES
+                                 if name in (other, CASES[other].get("also")))
             text = text.replace(case["fixed"],
-                                f'(UNFIXED("{name}") ? ({case["faulty"]}) : ({case["fixed"]}))')
+                                f'({undone} ? ({case["faulty"]}) : ({case["fixed"]}))')
     print(PRELUDE + text)
 
 
@@ -57,6 +62,12 @@ def run(folder, name, seed, unfixed):
         check=False)
 
 
+def shows_fault(case, done):
+    if "views" in case:
+        return int(re.search(r" view (\d+) faults ", done.stdout)[1]) >= case["views"]
+    return done.returncode != 0 and case["failure"] in done.stdout
+
+
 def check(folder, name, seeds=1):
     case = CASES[name]
     if case["fixed"] not in (ROOT / case["file"]).read_text(encoding="utf-8"):
@@ -65,12 +76,12 @@ def check(folder, name, seeds=1):
     for seed in range(first, first + int(seeds)):
         faulty = run(folder, name, seed, unfixed=True)
         print(faulty.stdout, flush=True)
-        if faulty.returncode != 0 and case["failure"] in faulty.stdout:
+        if shows_fault(case, faulty):
             break
     else:
-        sys.exit(f"{name}: without the fix, the run does not fail with '{case['failure']}'")
+        sys.exit(f"{name}: without the fix, the run does not show the fault")
     fixed = run(folder, name, seed, unfixed=False)
-    if fixed.returncode != 0:
+    if fixed.returncode != 0 or shows_fault(case, fixed):
         sys.exit(f"{fixed.stdout}{name}: the run fails with the fix, too")
 
 

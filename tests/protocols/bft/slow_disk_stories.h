@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * A liar sends prompt heartbeats but no votes, so each quorum needs the replica with a slow disk.
- * Who includes this defines RIG_MACHINE, RIG_HEARTBEAT (the message type) and RIG_LEAVE (the
- * function that sends a VIEW-CHANGE). Static; one thread.
+ * Who includes this defines RIG_MACHINE, RIG_REPLICA, RIG_HEARTBEAT (the message type) and
+ * RIG_LEAVE (the function that sends a VIEW-CHANGE). Static; one thread.
  */
 #ifndef OSKR_TESTS_BFT_SLOW_DISK_STORIES_H
 #define OSKR_TESTS_BFT_SLOW_DISK_STORIES_H
@@ -83,6 +83,16 @@ tick_pass(void)
 	}
 }
 
+/* The last resort would hide a fault in the rule that a story is about. */
+static void
+churn_forget(void)
+{
+	for (uint32_t i = 0; i < rig.config.replicas_count; i++) {
+		RIG_REPLICA *r = (void *)rig.nodes[i].me;
+		r->churn.count = 0;
+	}
+}
+
 static void
 liar_beats(uint64_t number)
 {
@@ -119,6 +129,7 @@ write_is_executed(uint64_t liars_view, bool replays)
 		liar_beats(rig.now_ns);
 		if (replays)
 			liar_replays();
+		churn_forget();
 		tick_pass();
 	}
 	CU_ASSERT_NOT_EQUAL(rig.nodes[PEER].written, 0);
@@ -158,6 +169,7 @@ liars_shun_each_leader(void)
 			p.to = peer->everybody;
 			packet_give(&p, ~replica_bit(bft_primary(&peer->config, 0, peer->view)));
 		}
+		churn_forget();
 		tick_pass();
 	}
 	CU_ASSERT_NOT_EQUAL(rig.nodes[PEER].written, 0);
@@ -213,7 +225,55 @@ short_views_are_passes(void)
 	CU_ASSERT_EQUAL(h.passes, HEARTBEAT_CENSORED_PASSES);
 }
 
+/* Stands for any trick by which a liar keeps the timeouts from growing. */
+static void
+timeouts_are_eased_for_ever(void)
+{
+	rig_open(1, true);
+	disk.synced_ns = disk.count = disk.released = 0;
+	rig.cut_off = replica_bit(LIAR);
+	rig_request(member_others(rig.nodes[LIAR].me));
+	struct outbox *out = outbox_open(&rig.nodes[LIAR]);
+	rig.nodes[LIAR].me->view = 1000000;
+	RIG_LEAVE((void *)rig.nodes[LIAR].me, out);
+	sends_queue(&rig.nodes[LIAR], out);
+	while (rig.now_ns / TIMEOUT_NS < PATIENCE_TIMEOUTS && rig.nodes[PEER].written == 0) {
+		for (uint32_t i = 0; i < rig.config.replicas_count; i++) {
+			RIG_REPLICA *r = (void *)rig.nodes[i].me;
+			r->backoff.doublings = 0;
+		}
+		tick_pass();
+	}
+	CU_ASSERT_NOT_EQUAL(rig.nodes[PEER].written, 0);
+	CU_ASSERT(rig.nodes[PEER].me->view >= CHURN_VIEWS);
+}
+
+static void
+churn_needs_viable_views(void)
+{
+	struct member me = {.config.view_timeout_ns = 1};
+	struct backoff backoff = {0};
+	struct churn churn = {0};
+	for (uint32_t i = 0; i < 2 * CHURN_VIEWS; i++) {
+		churn_tick(&churn, &me, &backoff, ++me.view, i >= CHURN_VIEWS);
+		CU_ASSERT_EQUAL(churn_timeout_ns(&churn, &me), 1);
+	}
+	churn_tick(&churn, &me, &backoff, ++me.view, false);
+	CU_ASSERT_EQUAL(churn_timeout_ns(&churn, &me), 1);
+	churn_tick(&churn, &me, &backoff, me.view, true);
+	CU_ASSERT_EQUAL(churn_timeout_ns(&churn, &me), 64);
+	me.now_ns += CHURN_CALM_TIMEOUTS;
+	churn_tick(&churn, &me, &backoff, me.view, true);
+	CU_ASSERT_EQUAL(churn_timeout_ns(&churn, &me), 1);
+}
+
+/* Who includes this defines it, with a lie that only its protocol has. */
+static void liar_shortens_views(void);
+
 static const struct unit_story stories[] = {
+    {"views become long although their timeouts are eased", timeouts_are_eased_for_ever},
+    {"but only viable ones, and until one lasts", churn_needs_viable_views},
+    {"a liar cannot keep views too short for a slow disk", liar_shortens_views},
     {"a censor cannot hide in short views", short_views_are_passes},
     {"a request that is passed over buys a dead primary no time", dead_primary_after_passes},
     {"a slow disk is waited for although a prompt liar seems to stand in", liar_withholds_votes},

@@ -142,7 +142,38 @@ needed_voter_has_a_slow_disk(void)
 	});
 }
 
+/* Stands for any trick by which liars keep the timeouts from growing. */
+static bool
+timeouts_ease(struct sim *sim)
+{
+	for (uint32_t i = 0; i < sim->replicas_count; i++) {
+		struct minbft *r = sim->nodes[i].replica->shard->machines[0];
+		r->backoff.doublings = 0;
+		if (r->said.change > CHURN_VIEWS + 2)
+			sim_fail(sim, "the views stay short");
+	}
+	return false;
+}
+
+static void
+timeouts_are_eased_for_ever(void)
+{
+	tell((struct scenario){
+	    .story = "all are heard, but no view serves, and the timeouts do not double",
+	    .clients = 1,
+	    .operations = 100,
+	    .horizon_ns = 2000 * MS,
+	    .rules =
+		{
+		    {.when = timeouts_ease, .optional = true},
+		    {.type = MINBFT_PREPARE, .act = SCENARIO_DROP},
+		    {.type = MINBFT_BODY, .act = SCENARIO_DROP},
+		},
+	});
+}
+
 static const struct unit_story stories[] = {
+    STORY(timeouts_are_eased_for_ever),
     STORY(needed_voter_has_a_slow_disk),
     STORY(empty_batches_outrun_a_transfer),
     STORY(clock_was_ahead),

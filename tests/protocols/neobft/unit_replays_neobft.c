@@ -128,7 +128,65 @@ hung_disk_keeps_no_view(void)
 	});
 }
 
+static bool
+early_keep(struct sim *sim, const struct message_header *h, uint16_t to)
+{
+	struct standing standing;
+	memcpy(&standing, h->digest, sizeof(standing));
+	return standing.early != 0 && replay_keep(sim, h, to);
+}
+
+static bool
+leaders_are_framed(struct sim *sim)
+{
+	for (uint16_t i = 1; i < 4; i++) {
+		struct neobft *r = sim->nodes[i].replica->shard->machines[0];
+		r->peers[0].wish = r->me.view + 1; /* the liar's WISH */
+		replay_post(sim, replay_kept(i), (uint16_t)(i % 3 + 1));
+		if (sim->now_ns > 7900 * MS && !r->active)
+			sim_fail(sim, "no view gets more than the plain timeout");
+	}
+	return true;
+}
+
+static void
+status_feigns_a_slow_disk(void)
+{
+	static const struct fault faults[] = {
+	    {.kind = FAULT_SLOW_DISK, .from = REPLICAS, .end_ns = 500 * MS, .amount = 8 * MS},
+	    {.kind = FAULT_AMNESIA, .from = S(0), .start_ns = 2100 * MS, .end_ns = 2101 * MS},
+	};
+	scenario_tell(&(struct scenario){
+	    .id = "framed",
+	    .story = "old early STATUSes make each leader look slow to one replica",
+	    .mode = "neobft",
+	    .faulty = R(0),
+	    .disk = true,
+	    .horizon_ns = 8000 * MS,
+	    .planned = faults,
+	    .planned_count = 2,
+	    .rules =
+		{
+		    {.type = NEOBFT_STATUS, .like = early_keep},
+		    {.type = NEOBFT_VIEW_START,
+			.from = R(0),
+			.at_ns = 2000 * MS,
+			.optional = true,
+			.act = SCENARIO_DROP},
+		    {.type = NEOBFT_VIEW_START,
+			.at_ns = 2000 * MS,
+			.act = SCENARIO_DELAY,
+			.amount = 40 * MS},
+		    {.at_ns = 2000 * MS,
+			.every_ns = 5 * MS,
+			.times = 1200,
+			.when = leaders_are_framed},
+		},
+	});
+}
+
 static const struct unit_story stories[] = {
+    STORY(status_feigns_a_slow_disk),
     STORY(hung_disk_keeps_no_view),
     STORY(requests_outrun_a_transfer),
     STORY(status_hides_a_view),

@@ -656,7 +656,57 @@ stable_is_of_one_view(void)
 	}
 }
 
+/* The doublings that are left of one, after enough batches to earn a halving. */
+static uint32_t
+doublings_after_batches(bool censored)
+{
+	open_story();
+	rig.r->backoff.doublings = 1;
+	if (censored)
+		CU_ASSERT_EQUAL(request_comes(2, 1), STEPPED);
+	rig.now_ns += rig.config.view_timeout_ns + TICK_NS;
+	grow(0, 1, BACKOFF_EASE_BATCHES);
+	CU_ASSERT_EQUAL(rig.r->executed, BACKOFF_EASE_BATCHES);
+	uint32_t doublings = rig.r->backoff.doublings;
+	close_replica();
+	return doublings;
+}
+
+static void
+censors_ease_no_timeout(void)
+{
+	CU_ASSERT_EQUAL(doublings_after_batches(false), 0);
+	CU_ASSERT_EQUAL(doublings_after_batches(true), 1);
+}
+
+/* Each view passes the request over. Its primary is heard, but no quorum is. */
+static void
+passes_keep_views_long(void)
+{
+	enum { DOUBLINGS = 3 };
+	open_story();
+	rig.r->backoff.doublings = DOUBLINGS;
+	CU_ASSERT_EQUAL(request_comes(2, 1), STEPPED);
+	grow(0, 1, 1);
+	for (uint64_t view = 1; view < HEARTBEAT_CENSORED_PASSES; view++) {
+		struct point p = {.view = view, .seq = view, .history32 = a32[view], .signers = 7};
+		rig.now_ns += TICK_NS;
+		CU_ASSERT_EQUAL(certificate_comes(&p), STEPPED);
+		if (view + 1 < HEARTBEAT_CENSORED_PASSES)
+			grow(view, view + 1, view + 1);
+	}
+	uint64_t last = rig.r->me.view;
+	uint64_t timeout_ns = rig.config.view_timeout_ns;
+	CU_ASSERT_EQUAL(word_comes((uint16_t)last, ZYZZYVA_HEARTBEAT, 1 << 8, 0), STEPPED);
+	CU_ASSERT_EQUAL(leave_deadline(rig.r) - rig.now_ns, timeout_ns << HEARTBEAT_BACKOFF_FREE);
+	grow(last, last + 1, last + 1);
+	CU_ASSERT_EQUAL(leave_deadline(rig.r) - rig.now_ns, timeout_ns << DOUBLINGS);
+	close_replica();
+}
+
 static const struct unit_story stories[] = {
+    {"a censor's batches ease no timeout", censors_ease_no_timeout},
+    {"views stay long once a request is passed over", passes_keep_views_long},
     {"a lost VIEW-CHANGE is repeated", lost_change_is_repeated},
     {"a former life's VIEW-CHANGEs are void", former_changes_are_void},
     {"a NEW-VIEW of former lives is refused aloud", former_changes_are_explained},

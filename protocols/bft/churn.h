@@ -26,7 +26,8 @@ struct churn {
 	uint64_t view;
 	uint64_t since_ns; /* in that view */
 	uint32_t count;
-	bool viable; /* at the last tick */
+	bool viable;	 /* at the last tick */
+	bool was_viable; /* at any tick in that view */
 };
 
 static inline bool
@@ -44,11 +45,14 @@ churn_tick(
 	if (timeouts >= CHURN_CALM_TIMEOUTS)
 		c->count = 0;
 	if (view != c->view) {
-		c->count += c->viable && timeouts < CHURN_EARLY_TIMEOUTS && c->count < CHURN_VIEWS;
+		c->count +=
+		    c->was_viable && timeouts < CHURN_EARLY_TIMEOUTS && c->count < CHURN_VIEWS;
 		c->view = view;
+		c->was_viable = false;
 		c->since_ns = me->now_ns;
 	}
 	c->viable = viable;
+	c->was_viable |= viable;
 	if (churn_is_high(c))
 		backoff->doublings = BACKOFF_DOUBLINGS_MAX;
 }

@@ -104,9 +104,11 @@ status_size(const struct neobft *r)
 static void
 status_say(const struct neobft *r, bool early, struct outbox *out)
 {
+	/* Input may be waiting for the disk, which does not make this replica deaf. */
+	uint64_t read_ns = early ? r->lag.busy_ns : r->me.now_ns;
 	replica_set hears = 0;
 	for (uint32_t i = 0; i < r->me.config.replicas_count && !r->silent; i++) {
-		if (r->me.now_ns - r->peers[i].heard_ns <= 2 * r->me.config.view_timeout_ns)
+		if (read_ns <= r->peers[i].heard_ns + 2 * r->me.config.view_timeout_ns)
 			hears |= replica_bit(i);
 	}
 	struct wide_standing said = {

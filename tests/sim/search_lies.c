@@ -172,10 +172,12 @@ persistent_lies_draw(struct drawer *d)
 	const struct protocol_traits *known = d->sim->config->protocol.known;
 	uint32_t proposals = sim_type_mask(d->model->leader_type);
 	uint32_t votes = (known->slot_votes | sim_type_mask(known->vote_type)) & ~proposals;
-	uint32_t withheld = chance(d, 70) ? votes : 0;
+	uint32_t withheld = chance(d, 15) ? UINT32_MAX : chance(d, 70) ? votes : 0;
 	types_withhold(d, d->replicas, withheld | (chance(d, 70) ? proposals : 0));
 	if (chance(d, 30))
 		types_withhold(d, victims_draw(d), d->model->alarm | d->model->leaving);
+	if (chance(d, 20))
+		lasting_add(d, lie_to(d, FAULT_REPLAY, victims_draw(d)));
 	if (chance(d, 70))
 		lasting_add(d, lie_to(d, FAULT_CENSOR, d->clients));
 	if (chance(d, 70))
@@ -199,7 +201,12 @@ search_obstruction_ending(struct drawer *d)
 	if (twins_of(d) != 0)
 		lasting_add(d, (struct fault){.kind = FAULT_CRASH, .from = twins_of(d)});
 	persistent_lies_draw(d);
-	if (d->model->durable && chance(d, 80))
+	/* The limits of docs/operating/durability.md: a write takes up to twice the amount. */
+	if (d->model->durable && chance(d, 25))
+		add(d, (struct fault){.kind = FAULT_SLOW_DISK,
+			   .from = correct,
+			   .amount = PICK(&d->random, 1, 3) * d->timeout_ns});
+	else if (d->model->durable && chance(d, 80))
 		add(d, (struct fault){.kind = FAULT_SLOW_DISK,
 			   .from = slow,
 			   .amount = PICK(&d->random, 1, 6, 16, 28) * d->timeout_ns / 4});

@@ -531,6 +531,27 @@ answers_await(struct sim *sim, uint64_t count)
 	return sim_answers_count(sim) >= count;
 }
 
+/* Liars may serve all clients but one. */
+static void
+each_client_await(struct sim *sim)
+{
+	for (uint32_t i = 0; i < sim->options.clients; i++) {
+		const struct oracle_slot *slot = &sim->oracle.slots[i];
+		const struct client *client =
+		    sim->nodes[sim->replicas_count + sim->slot_clients[i]].client;
+		uint32_t count = slot->count;
+		uint64_t end_ns = sim->now_ns + adapt_timeouts(sim) * sim->options.view_timeout_ns;
+		/* The oracle does not see an answer whose result is lost. */
+		while (!slot->faulty && count > 0 && !slot->list[count - 1].answered &&
+		       client->counters.lost == 0) {
+			if (sim->now_ns >= end_ns)
+				sim_fail(sim,
+				    "service: the cluster is slow, and never answers client %u", i);
+			advance(sim, end_ns);
+		}
+	}
+}
+
 /*
  * All other faults end. Timeouts must then grow until batches get through, even if empty proposals
  * and view changes are quick. Beside liars a slow disk stays, too.
@@ -566,6 +587,8 @@ slow_batches_judge(struct sim *sim, struct fault f)
 		sim_fail(sim,
 		    "service: batches are slow, and clients wait for %" PRIu64 " view timeouts",
 		    adapt_timeouts(sim));
+	if (liars != 0)
+		each_client_await(sim);
 	play.drained_ns = max_u64(play.drained_ns, sim->now_ns + 2 * f.amount);
 }
 

@@ -121,9 +121,14 @@ head_advance(struct lanes *l, struct data_lane *lane)
 static void
 patience_adapt(struct lanes *l, const struct data_lane *own, uint64_t position)
 {
+	const struct pool *pool = &l->intake.requests->pool;
+	uint64_t waited_ns =
+	    pool->first != 0 ? l->me->now_ns - pool->cells[pool->first - 1].arrived_ns : 0;
+	/* A quick batch says nothing about an older request that still waits. */
+	bool served = waited_ns <= l->me->config.view_timeout_ns;
 	if (era_after(position) != era_after(own->cursor))
 		l->doublings += l->doublings < BACKOFF_DOUBLINGS_MAX;
-	else if (own->stuck_ticks <= LANES_TICKS)
+	else if (served && own->stuck_ticks <= LANES_TICKS)
 		l->doublings -= l->doublings > 0;
 }
 

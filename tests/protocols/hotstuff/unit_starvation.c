@@ -304,7 +304,76 @@ help_for_a_liar_leaves_room_for_cuts(void)
 	on_lanes = false;
 }
 
+/* The first request of client 0 stands for a large one. */
+static bool
+has_large_request(struct sim *sim, const struct message_header *h, uint16_t to)
+{
+	if (to == h->sender || h->size <= sizeof(struct lanes_wish))
+		return false;
+	struct batch_cursor cursor = batch_cursor((const uint8_t *)(h + 1) + LANES_BATCH_AT,
+	    h->size - (uint32_t)sizeof(*h) - LANES_BATCH_AT - SIGNATURE_SIZE);
+	struct message m;
+	return batch_next(&cursor, &machine(sim, 1, 0)->me.scope, &m) && m.header->sender == 0 &&
+	       m.header->seq == 1;
+}
+
+static void
+votes_ahead(struct scenario_letter *l)
+{
+	struct lanes_tip tips[3];
+	for (uint32_t i = 1; i <= 3; i++)
+		tips[i - 1] = (struct lanes_tip){
+		    .position = machine(l->sim, 0, 0)->lanes.of[i].cursor + 1000, .lane = i};
+	l->letter->header->type = CHAIN_LANES + LANES_VOTE;
+	memcpy(l->letter->body, tips, sizeof(tips));
+	l->letter->body_size = sizeof(tips);
+}
+
+/* Three resets give a lane eight timeouts. */
+static const char *
+resets_are_few(struct sim *sim)
+{
+	return scenario_figure(sim, 1, "lane_resets") <= 12 ? NULL : "lanes are reset without end";
+}
+
+static void
+quick_batches_do_not_starve_a_slow_one(void)
+{
+	const struct scenario s = {.mode = "hotstuff2",
+	    .clients = 32,
+	    .batch = 1,
+	    .operations = 4000,
+	    .horizon_ns = 10 * MS,
+	    .views_max = 100000,
+	    .timeouts_max = 100000,
+	    .faulty = R(0),
+	    .lost = R(0),
+	    .settings = {.view_timeout_ns = TIMEOUT_NS},
+	    .expect = resets_are_few,
+	    .rules = {
+		{.every_ns = TIMEOUT_NS / 8,
+		    .times = UINT32_MAX,
+		    .lasting = true,
+		    .act = SCENARIO_FORGE,
+		    .fault = {.from = R(0), .to = REPLICAS & ~R(0)},
+		    .mutate = votes_ahead},
+		{.type = MESSAGE_REQUEST, .to = R(0), .lasting = true, .act = SCENARIO_DROP},
+		{.type = CHAIN_LANES + LANES_BATCH,
+		    .like = has_large_request,
+		    .lasting = true,
+		    .act = SCENARIO_DELAY,
+		    .amount = 9 * TIMEOUT_NS / 2},
+	    }};
+	struct sim_report report;
+	leaders_stay = false;
+	on_lanes = true;
+	scenario_run(&s, 1, NULL, &report);
+	on_lanes = false;
+	CU_ASSERT_FALSE(report.failed);
+}
+
 static const struct unit_story stories[] = {
+    STORY(quick_batches_do_not_starve_a_slow_one),
     STORY(help_for_a_liar_leaves_room_for_cuts),
     STORY(help_for_a_liar_leaves_room),
     STORY(fillers_do_not_keep_a_sibling_waiting),

@@ -3,10 +3,11 @@
  * The last resort of protocols whose leaders stay. They shorten a view that seems hopeless, and
  * ease the timeout after progress. Liars can feign both, so liveness must rest on neither.
  *
- * A view is viable while its leader and a quorum are heard and have not left it. That rests on each
- * replica's own messages, so liars cannot deny it to a correct leader. If they keep such views from
- * succeeding, those end early again and again. From CHURN_VIEWS on, every viable view gets the
- * longest timeout. Only a view that outlasts every timer, and so serves, resets the count.
+ * A view is viable while its leader and a quorum are heard and have not left it, and no batch of
+ * the leader was refused. That rests on each replica's own messages, so liars cannot deny it to a
+ * correct leader. If they keep such views from succeeding, those end early again and again. From
+ * CHURN_VIEWS on, every viable view gets the longest timeout. Only a view that outlasts every
+ * timer, and so serves, resets the count.
  *
  * It steers liveness only. The struct belongs to one machine; one core.
  */

@@ -15,7 +15,6 @@
 #ifndef OSKR_PROTOCOLS_COMMON_WIRE_HEARTBEAT_H
 #define OSKR_PROTOCOLS_COMMON_WIRE_HEARTBEAT_H
 
-#include "protocols/bft/churn.h"
 #include "protocols/bft/resignation.h"
 #include "protocols/common/timers.h"
 
@@ -136,16 +135,14 @@ heartbeat_timeout_ns(const struct heartbeat *h, uint32_t doublings, struct colum
 	return me->config.view_timeout_ns << doublings;
 }
 
-/* churn_tick() under a single primary. While timeouts are short, nobody asks for heartbeats. */
-static inline void
-heartbeat_churn_tick(
-    const struct heartbeat *h, struct churn *churn, struct backoff *backoff, struct column asked)
+/* For churn_tick() under a single primary. While timeouts are short, nobody sends heartbeats. */
+static inline bool
+heartbeat_may_be_viable(const struct heartbeat *h, uint32_t doublings, struct column asked)
 {
 	const struct member *me = h->me;
 	replica_set primary = replica_bit(bft_primary(&me->config, me->config.instance, me->view));
-	bool viable = backoff->doublings <= HEARTBEAT_BACKOFF_FREE ||
-		      heartbeat_view_is_viable(h, primary, column_at_least(asked, me->view + 1));
-	churn_tick(churn, me, backoff, me->view, viable);
+	return doublings <= HEARTBEAT_BACKOFF_FREE ||
+	       heartbeat_view_is_viable(h, primary, column_at_least(asked, me->view + 1));
 }
 
 static inline bool

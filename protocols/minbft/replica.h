@@ -23,6 +23,7 @@
 #define OSKR_PROTOCOLS_MINBFT_REPLICA_H
 
 #include "protocols/bft/checkpoints.h"
+#include "protocols/bft/churn.h"
 #include "protocols/bft/heartbeat.h"
 #include "protocols/bft/questions.h"
 #include "protocols/common/replies.h"

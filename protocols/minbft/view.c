@@ -42,6 +42,7 @@ view_judge(struct minbft *r)
 	replica_set primary = replica_bit(minbft_primary(r, r->said.change));
 	replica_set heard = replica_bit(r->me.config.self);
 	replica_set linked = heard;
+	replica_set timely = heard;
 	replica_set writing = 0; /* their STATUS waits for a disk that they have reported slow */
 	for (uint32_t i = 0; i < r->me.config.replicas_count; i++) {
 		const struct peer *p = &r->peers[i];
@@ -50,15 +51,21 @@ view_judge(struct minbft *r)
 		if (minbft_is_recent(r, p->heard_ns) &&
 		    (usable || r->backoff.doublings < BACKOFF_DOUBLINGS_MAX))
 			heard |= replica_bit(i);
-		if (minbft_is_recent(r, p->linked_ns) && usable)
+		if (minbft_is_recent(r, p->linked_ns))
 			linked |= replica_bit(i);
-		if (usable && set_has(r->heartbeat.alive | r->heartbeat.late, i) &&
+		if (usable)
+			timely |= replica_bit(i);
+		if (set_has(r->heartbeat.alive | r->heartbeat.late, i) &&
 		    r->heartbeat.disk_ns[i] > r->me.config.view_timeout_ns / 4)
 			writing |= replica_bit(i);
 	}
 	bool led = (linked & primary) != 0 && !next_is_untimely(r);
+	/* A replay can feign a wrong clock, so the last resort ignores clocks. */
 	churn_tick(&r->churn, &r->me, &r->backoff, r->said.change,
 	    led && quorum_count(linked | writing) >= r->me.quorum);
+	linked &= timely;
+	writing &= timely;
+	led &= (linked & primary) != 0;
 	/* They may as well be dead, so they count only where a censor would otherwise keep leading.
 	 */
 	if (r->heartbeat.passes < HEARTBEAT_CENSORED_PASSES)

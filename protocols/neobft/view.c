@@ -419,6 +419,17 @@ offer_is_unprovable(const struct neobft *r)
 	return possible < r->me.quorum;
 }
 
+static replica_set
+staying_find(const struct neobft *r)
+{
+	replica_set staying = 0;
+	for (uint32_t i = 0; i < r->me.config.replicas_count; i++) {
+		if (may_take_part(r, i) && r->peers[i].wish <= r->me.view)
+			staying |= replica_bit(i);
+	}
+	return staying;
+}
+
 /*
  * The doubled timeout is of use only while the view has its quorum and, until it begins, its
  * leader. Those who stay may still be slow, so such a view is not futile: the timeout doubles.
@@ -426,11 +437,7 @@ offer_is_unprovable(const struct neobft *r)
 static uint64_t
 patience_ns(const struct neobft *r)
 {
-	replica_set staying = 0;
-	for (uint32_t i = 0; i < r->me.config.replicas_count; i++) {
-		if (may_take_part(r, i) && r->peers[i].wish <= r->me.view)
-			staying |= replica_bit(i);
-	}
+	replica_set staying = staying_find(r);
 	bool led = r->active || (staying & replica_bit((uint32_t)neobft_leader(r))) != 0;
 	led &= r->active || !r->offered.present || !offer_is_unprovable(r);
 	bool viable = neobft_awaits_state(r) || (led && quorum_count(staying) >= r->me.quorum);
@@ -500,11 +507,7 @@ static bool
 is_viable(const struct neobft *r)
 {
 	const struct source *s = &r->sources[neobft_sequencer_of(&r->me.config, r->me.view)];
-	replica_set staying = 0;
-	for (uint32_t i = 0; i < r->me.config.replicas_count; i++) {
-		if (is_linked(r, i) && r->peers[i].wish <= r->me.view)
-			staying |= replica_bit(i);
-	}
+	replica_set staying = staying_find(r);
 	bool led = r->active ? !is_starved(r)
 			     : neobft_source_is_alive(r, s) && set_has(staying, neobft_leader(r));
 	return led && quorum_count(staying) >= r->me.quorum;

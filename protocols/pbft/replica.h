@@ -15,6 +15,7 @@
 
 #include "protocols/bft/changes.h"
 #include "protocols/bft/checkpoints.h"
+#include "protocols/bft/churn.h"
 #include "protocols/bft/endorsements.h"
 #include "protocols/bft/heartbeat.h"
 #include "protocols/bft/questions.h"

@@ -232,8 +232,10 @@ status_tick(struct pbft *r, struct outbox *out)
 	signing_tick(&r->signing, &r->requests, moved, out);
 	heartbeat_tick(
 	    &r->heartbeat, &(struct heartbeat_status){r->backoff.doublings, r->silent, moved}, out);
-	heartbeat_churn_tick(
-	    &r->heartbeat, &r->churn, &r->backoff, COLUMN(r->asked, r->me.config.replicas_count));
+	bool refuses = r->active && r->refused > r->committed;
+	churn_tick(&r->churn, &r->me, &r->backoff, r->me.view,
+	    !refuses && heartbeat_may_be_viable(&r->heartbeat, r->backoff.doublings,
+			    COLUMN(r->asked, r->me.config.replicas_count)));
 	if (r->active && replica_leads(r) && !r->silent && heartbeat_disk_is_slow(&r->heartbeat))
 		view_change_begin(r, r->me.view + 1,
 		    "leaves view %lu for %lu, executed %lu: its own disk is slow", out);

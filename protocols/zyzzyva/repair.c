@@ -130,7 +130,10 @@ repair_tick(struct zyzzyva *r, struct outbox *out)
 	signing_tick(&r->signing, &r->requests, moved, out);
 	heartbeat_tick(
 	    &r->heartbeat, &(struct heartbeat_status){r->backoff.doublings, r->silent, moved}, out);
-	heartbeat_churn_tick(&r->heartbeat, &r->churn, &r->backoff, replica_asked(r));
+	bool refuses = r->active && r->refused > r->top;
+	churn_tick(&r->churn, &r->me, &r->backoff, r->me.view,
+	    !refuses &&
+		heartbeat_may_be_viable(&r->heartbeat, r->backoff.doublings, replica_asked(r)));
 	if (replica_speaks(r) && replica_leads(r) && heartbeat_disk_is_slow(&r->heartbeat))
 		leave_begin(r, r->me.view + 1,
 		    "leaves view %lu for %lu, executed %lu: its own disk is slow", out);

@@ -18,6 +18,7 @@
 #define OSKR_PROTOCOLS_ZYZZYVA_REPLICA_H
 
 #include "protocols/bft/changes.h"
+#include "protocols/bft/churn.h"
 #include "protocols/bft/endorsements.h"
 #include "protocols/bft/heartbeat.h"
 #include "protocols/bft/lag.h"

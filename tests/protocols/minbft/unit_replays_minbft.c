@@ -172,7 +172,35 @@ timeouts_are_eased_for_ever(void)
 	});
 }
 
+/* As after a liar's untimely batch, and an old STATUS between two new ones. */
+static bool
+clock_is_framed(struct sim *sim)
+{
+	struct minbft *r = sim->nodes[0].replica->shard->machines[0];
+	r->untimely = true;
+	r->peers[2].clock_agrees = false;
+	if (sim->now_ns > 100 * MS && r->said.change == 0 && !r->churn.viable)
+		sim_fail(sim, "a replay denies a correct primary its viable view");
+	return false;
+}
+
+static void
+framed_clock_leaves_views_viable(void)
+{
+	tell((struct scenario){
+	    .story = "a liar sends no STATUS, and makes the other backup's clock look wrong",
+	    .faulty = R(1),
+	    .horizon_ns = 400 * MS,
+	    .rules =
+		{
+		    {.type = MINBFT_STATUS, .from = R(1), .to = R(0), .act = SCENARIO_DROP},
+		    {.when = clock_is_framed, .optional = true},
+		},
+	});
+}
+
 static const struct unit_story stories[] = {
+    STORY(framed_clock_leaves_views_viable),
     STORY(timeouts_are_eased_for_ever),
     STORY(needed_voter_has_a_slow_disk),
     STORY(empty_batches_outrun_a_transfer),

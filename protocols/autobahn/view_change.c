@@ -8,6 +8,7 @@ enum {
 	SLOW_SLACK_NS = 500000,	  /* and on top, for a busy host */
 	SLOW_EXCESS_TIMEOUTS = 2, /* that it may waste beyond that */
 	SLOW_SKIP_TIMEOUTS = 64,
+	DESERTIONS_MAX = 32, /* in one slot */
 };
 
 /* ---- Leaving a view ------------------------------------------------------------------------ */
@@ -68,13 +69,16 @@ autobahn_timeout_learn(struct autobahn *r, const struct instance *in)
 		r->doublings++;
 }
 
-/* Too few are left for a quorum, though fewer than f + 1 may have given the view up. */
+/*
+ * Too few are left for a quorum, though fewer than f + 1 may have given the view up. If that keeps
+ * happening, a liar leaves every view, and the absent replica may only be slow.
+ */
 static bool
 is_deserted(const struct autobahn *r, const struct instance *in)
 {
 	struct column views = COLUMN_OF(in->timeouts, header.view, r->me.config.replicas_count);
 	replica_set absent = r->absent & skipped_of(r);
-	return absent != 0 &&
+	return absent != 0 && in->desertions < DESERTIONS_MAX &&
 	       views.count - set_count(absent | column_at_least(views, in->view)) < r->me.quorum;
 }
 
@@ -131,6 +135,10 @@ autobahn_give_up(struct autobahn *r, struct instance *in, struct outbox *out)
 	if (in->proposal.view == in->view && views_failed(r, in) == 0 &&
 	    !set_has(skipped_of(r), leader_of(r, in->view)))
 		optimism_suspend(r);
+	uint64_t timeout_ns =
+	    timer_doubled(r->me.config.view_timeout_ns, autobahn_doublings(r, in));
+	bool early = in->waiting_ns == TIME_NEVER || r->me.now_ns - in->waiting_ns < timeout_ns / 2;
+	in->desertions += early && !is_hopeless(r, in) && is_deserted(r, in);
 	in->given_up = in->view;
 	in->unsaved = true;
 	in->owed |= TYPE_BIT(AUTOBAHN_TIMEOUT);

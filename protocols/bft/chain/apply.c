@@ -141,6 +141,7 @@ apply_on_executed(struct chain *r, const struct executed *e, struct outbox *out)
 		return;
 	check(e->seq == r->executed + 1);
 	r->executed = e->seq;
+	r->executed_ns = r->me.now_ns;
 	if (e->state_digest32 == NULL)
 		return;
 	struct checkpoint taken = {.seq = e->seq};

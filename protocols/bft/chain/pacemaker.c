@@ -90,8 +90,7 @@ view_is_viable(const struct chain *r, uint64_t view)
 	    COLUMN_OF(r->timeouts, entry.header.view, r->me.config.replicas_count);
 	replica_set left = column_at_least(given_up, view);
 	/* Beside a liar, the consecutive views of a commit may need a leader with a slow disk. */
-	if (r->backoff.doublings == BACKOFF_DOUBLINGS_MAX)
-		needed &= ~r->heartbeat.late | left;
+	needed &= ~(r->heartbeat.late & r->misjudged) | left;
 	return heartbeat_view_is_viable(&r->heartbeat, needed, left);
 }
 
@@ -174,6 +173,9 @@ suspect(struct chain *r, uint64_t view)
 	if (r->high.head.view >= view)
 		return;
 	r->laggards.failures[leader]++;
+	if (r->backoff.doublings == BACKOFF_DOUBLINGS_MAX && !has_final_votes(r) &&
+	    !r->me.config.stable_leader)
+		r->cut_short |= r->heartbeat.late & replica_bit(leader);
 	r->suspects |= replica_bit(leader);
 	replica_set absent = 0;
 	for (uint32_t i = 0; i < r->me.config.replicas_count; i++)

@@ -453,7 +453,9 @@ room_deadline(const struct chain *r)
 		return 0;
 	uint64_t slow_ns =
 	    min_u64(ROOM_PACES * r->pace_ns, backoff_timeout_ns(&r->backoff, &r->me) / 4);
-	return r->timer_ns + max_u64(ROOM_TICKS * r->tick_ns + config->round_trip_ns, slow_ns);
+	/* A checkpoint begins only once siblings have let its block be executed. */
+	uint64_t since_ns = max_u64(r->timer_ns, has_siblings(r) ? r->executed_ns : 0);
+	return since_ns + max_u64(ROOM_TICKS * r->tick_ns + config->round_trip_ns, slow_ns);
 }
 
 /* The number of requests or tips for the next block, and their bytes. */

@@ -237,6 +237,8 @@ struct chain {
 	uint64_t candidate; /* the last view whose proposal is here, and that: */
 	uint8_t candidate32[32];
 	replica_set suspects;	/* replicas whose last view ended with a TC, mask */
+	replica_set cut_short;	/* leaders whose views failed while they may have been writing */
+	replica_set misjudged;	/* those of them that were heard again */
 	replica_set resigned;	/* mask: replicas that have resigned, and stay suspect ... */
 	uint64_t resigned_view; /* ... despite good views up to this one */
 	uint64_t resigned_ns;	/* until then it proposes nothing */
@@ -251,6 +253,7 @@ struct chain {
 	uint64_t committed;
 	uint64_t delivered;
 	uint64_t executed;     /* reported by the executor */
+	uint64_t executed_ns;  /* when that last grew; 0 with lanes */
 	uint64_t followed;     /* the highest committed height that a peer says it has delivered */
 	uint64_t asked;	       /* the highest committed block with requests: its height */
 	uint64_t read_barrier; /* the highest block with requests that was ever in the tree */

@@ -175,6 +175,10 @@ heartbeat_on_message(
 		h->beating_ns = h->me->now_ns;
 	h->heard |= bit;
 	h->late &= ~bit;
+	if (h->expects && header->seq <= h->me->config.view_timeout_ns / SILENCE_WRITES)
+		gaps_note(&h->gaps[header->sender], h->me, h->heard_ns[header->sender]);
+	else
+		h->gaps[header->sender] = (struct gaps){0};
 	h->heard_ns[header->sender] = h->me->now_ns;
 	h->disk_ns[header->sender] = header->seq;
 	h->alive = sender_is_unable(h, header) ? h->alive & ~bit : h->alive | bit;
@@ -254,7 +258,7 @@ silence_judge(struct heartbeat *h)
 		uint32_t i = set_first(left);
 		uint64_t heard_ns = h->heard_ns[i];
 		uint64_t silence_ns = me->now_ns - heard_ns;
-		if (silence_ns >= limit_ns && !is_worth_waiting_for(h, i))
+		if (silence_ns >= limit_ns + gaps_ns(&h->gaps[i]) && !is_worth_waiting_for(h, i))
 			h->heard &= ~replica_bit(i);
 		else
 			overdue |=
@@ -302,7 +306,8 @@ quorum_is_overdue(const struct heartbeat *h)
 	uint64_t limit_ns = silence_explained_ns(h, heartbeat_disk_ns(h));
 	uint32_t timely = 1; /* this replica */
 	for (replica_set left = h->heard; left != 0; left &= left - 1)
-		timely += me->now_ns - h->heard_ns[set_first(left)] < limit_ns;
+		timely += me->now_ns - h->heard_ns[set_first(left)] <
+			  limit_ns + gaps_ns(&h->gaps[set_first(left)]);
 	return timely < me->quorum;
 }
 
@@ -319,7 +324,8 @@ heartbeat_tick(struct heartbeat *h, const struct heartbeat_status *status, struc
 	if (overdue || stale || (writes && (disk_is_doubtful(h) || probe_is_due(h))))
 		disk_probe(h, out);
 	bool unable = status->recovering || quorum_count(heard | h->late) < me->quorum;
-	if (status->backoff > HEARTBEAT_BACKOFF_FREE || (writes && disk_is_doubtful(h))) {
+	h->expects = status->backoff > HEARTBEAT_BACKOFF_FREE;
+	if (h->expects || (writes && disk_is_doubtful(h))) {
 		h->asked_ns = me->now_ns;
 		beat(h,
 		    FLAG_ASKS | (unable ? FLAG_UNABLE : 0) |

@@ -24,6 +24,7 @@ struct heartbeat {
 	const struct member *me;
 	uint8_t type;	     /* of the message in this protocol */
 	bool untimed;	     /* set by a protocol none of whose waits depend on disk samples */
+	bool expects;	     /* it asks for heartbeats at every tick */
 	uint32_t slow_count; /* consecutive samples in which the own disk was the slow one */
 	replica_set heard;   /* mask: other replicas that were recently heard */
 	replica_set alive;   /* mask: replicas that were recently heard, and can take part */
@@ -44,6 +45,7 @@ struct heartbeat {
 	uint64_t newest_until_ns[BFT_REPLICAS_MAX]; /* until then its lower ones are ignored */
 	uint64_t heard_ns[BFT_REPLICAS_MAX];
 	uint64_t disk_ns[BFT_REPLICAS_MAX]; /* the last sample of each replica */
+	struct gaps gaps[BFT_REPLICAS_MAX];
 	struct resignation resignation;
 	uint64_t oldest_ns; /* when the oldest waiting request came, as of the last batch */
 	uint32_t passes;    /* views that have made progress without it */

@@ -100,7 +100,9 @@ vitals_disk_watch(struct vitals *v, struct outbox *out)
 uint64_t
 vitals_alive_ns(const struct vitals *v, uint64_t heard_ns)
 {
-	return heard_ns == 0 ? 0 : heard_ns + ALIVE_TIMEOUTS * v->me->config.view_timeout_ns;
+	return heard_ns == 0
+		   ? 0
+		   : heard_ns + v->gap_ns + ALIVE_TIMEOUTS * v->me->config.view_timeout_ns;
 }
 
 bool
@@ -178,6 +180,22 @@ disk_judge(struct vitals *v, uint64_t latency_ns, bool leads)
 	return faster;
 }
 
+/* Silence counts as a gap of the link only while a probe was under way, and the disks are fast. */
+static void
+gaps_update(struct vitals *v, struct vitals_peer *peer, const struct vitals_probe *answer)
+{
+	const struct member *me = v->me;
+	gaps_note(&peer->gaps, me, max_u64(peer->answered_ns, answer->clock.sent_ns));
+	if (max_u64(v->disk_ns, answer->disk_ns) > me->config.view_timeout_ns / MUTE_WRITES)
+		peer->gaps = (struct gaps){0};
+	v->gap_ns = 0;
+	for (uint32_t i = 0; i < me->config.replicas_count; i++) {
+		const struct gaps *g = &v->peers[i].gaps;
+		if (me->now_ns - g->ended_ns <= 2 * g->longest_ns)
+			v->gap_ns = max_u64(v->gap_ns, gaps_ns(g));
+	}
+}
+
 replica_set
 vitals_take(
     struct vitals *v, const struct event *event, struct vitals_role role, struct outbox *out)
@@ -201,6 +219,8 @@ vitals_take(
 		vitals_send(v, replica_bit(m->header->sender), probe, out);
 		return 0;
 	case VITALS_ANSWER:
+		if (ours)
+			gaps_update(v, peer, &probe);
 		peer->answered_ns = event->now_ns;
 		peer->disk_ns = probe.disk_ns;
 		peer->abstains = probe.value != 0;

@@ -35,6 +35,7 @@ struct vitals_peer {
 	uint64_t fit_ns; /* when it last answered that it could lead */
 	uint64_t disk_ns;
 	uint64_t round_trip_ns;
+	struct gaps gaps;
 	bool abstains;
 };
 
@@ -49,6 +50,7 @@ struct vitals {
 	uint64_t disk_written; /* the argument of the last vitals_disk_probe() that sent one */
 	uint64_t disk_due_ns;  /* when the next disk probe may be sent */
 	uint64_t slow_ns;      /* since when the own disk is the slow one; 0: it is not */
+	uint64_t gap_ns; /* so much longer may peers be silent, since links deliver in bursts */
 	struct disk_lag lag;
 	struct clocks clocks;
 	struct vitals_peer peers[BFT_REPLICAS_MAX];

@@ -121,6 +121,40 @@ disk_lag_is_long(const struct disk_lag *b, const struct member *me)
 	return b->busy_ns != 0 && me->now_ns - b->busy_ns > me->config.view_timeout_ns / 4;
 }
 
+enum { GAPS_REPEATS = 16, GAPS_TIMEOUTS_MAX = 16, GAPS_STEADY_TIMEOUTS = 8 };
+
+/*
+ * Adapts a failure detector to a link that delivers in bursts: a peer that keeps returning from
+ * silence may be silent for longer, until it is heard steadily. Zero at first.
+ */
+struct gaps {
+	uint64_t longest_ns;
+	uint64_t ended_ns; /* the last gap */
+	uint32_t count;
+};
+
+/* The peer is heard, and was last at `heard_ns`. */
+static inline void
+gaps_note(struct gaps *g, const struct member *me, uint64_t heard_ns)
+{
+	uint64_t timeout_ns = me->config.view_timeout_ns;
+	uint64_t gap_ns = me->now_ns - heard_ns;
+	if (gap_ns > timeout_ns && gap_ns <= GAPS_TIMEOUTS_MAX * timeout_ns) {
+		g->longest_ns = max_u64(g->longest_ns, gap_ns);
+		g->ended_ns = me->now_ns;
+		g->count += g->count < GAPS_REPEATS;
+	} else if (me->now_ns - g->ended_ns > GAPS_STEADY_TIMEOUTS * timeout_ns) {
+		*g = (struct gaps){0};
+	}
+}
+
+/* How much longer than usual it may be silent. */
+static inline uint64_t
+gaps_ns(const struct gaps *g)
+{
+	return g->count == GAPS_REPEATS ? g->longest_ns : 0;
+}
+
 /*
  * View synchronisation. If f + 1 other replicas ask for views above this replica's, one of them is
  * correct: returns the lowest of those views, else 0. To jump to the highest view that f + 1

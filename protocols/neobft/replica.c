@@ -108,7 +108,8 @@ status_say(const struct neobft *r, bool early, struct outbox *out)
 	uint64_t read_ns = early ? r->lag.busy_ns : r->me.now_ns;
 	replica_set hears = 0;
 	for (uint32_t i = 0; i < r->me.config.replicas_count && !r->silent; i++) {
-		if (read_ns <= r->peers[i].heard_ns + 2 * r->me.config.view_timeout_ns)
+		uint64_t gap_ns = gaps_ns(&r->peers[i].gaps);
+		if (read_ns <= r->peers[i].heard_ns + gap_ns + 2 * r->me.config.view_timeout_ns)
 			hears |= replica_bit(i);
 	}
 	struct wide_standing said = {
@@ -135,6 +136,7 @@ on_status(struct neobft *r, const struct message *m, struct outbox *out)
 	memcpy(&said, m->body, status_size(r));
 	const struct standing standing = said.standing;
 	struct peer *p = &r->peers[h->sender];
+	gaps_note(&p->gaps, &r->me, p->heard_ns);
 	p->heard_ns = r->me.now_ns;
 	p->executed = h->seq;
 	if (set_has(set_join(standing.hears, said.hears_upper), r->me.config.self))

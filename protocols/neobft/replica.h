@@ -93,6 +93,7 @@ struct stand {
 
 /* What we know of another replica, or of this one. */
 struct peer {
+	struct gaps gaps;
 	uint64_t wish;
 	uint64_t rank;	      /* of its log: the highest that a STATUS has told */
 	uint64_t executed;    /* by its last STATUS */
@@ -118,6 +119,7 @@ struct begun {
 
 /* What we know of a sequencer. */
 struct source {
+	struct gaps gaps;
 	uint64_t life; /* 0: it has not been heard */
 	uint64_t last; /* number */
 	uint64_t first;

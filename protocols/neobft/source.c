@@ -78,6 +78,7 @@ neobft_source_on_tick(struct neobft *r, const struct message_header *h, struct o
 		s->pulses = tick.pulses;
 		s->first = tick.first;
 		s->last = h->seq > s->last ? h->seq : s->last;
+		gaps_note(&s->gaps, &r->me, s->heard_ns);
 		s->heard_ns = r->me.now_ns;
 	}
 }
@@ -100,7 +101,7 @@ neobft_source_is_alive(const struct neobft *r, const struct source *s)
 {
 	uint32_t doublings =
 	    r->backoff.doublings < SILENCE_DOUBLINGS ? r->backoff.doublings : SILENCE_DOUBLINGS;
-	uint64_t silence_ns = r->me.config.view_timeout_ns << doublings;
+	uint64_t silence_ns = (r->me.config.view_timeout_ns << doublings) + gaps_ns(&s->gaps);
 	return s->life != 0 && r->me.now_ns - s->heard_ns <= silence_ns &&
 	       (r->me.now_ns - s->answered_ns <= UNANSWERED_FACTOR * silence_ns ||
 		   !RULE(NEOBFT_DEAF_KEPT));

@@ -191,7 +191,8 @@ static bool
 is_linked(const struct neobft *r, uint32_t replica)
 {
 	return replica == r->me.config.self ||
-	       r->me.now_ns - r->peers[replica].linked_ns <= 2 * r->me.config.view_timeout_ns;
+	       r->me.now_ns - r->peers[replica].linked_ns <=
+		   2 * r->me.config.view_timeout_ns + gaps_ns(&r->peers[replica].gaps);
 }
 
 /*
@@ -508,8 +509,10 @@ is_viable(const struct neobft *r)
 {
 	const struct source *s = &r->sources[neobft_sequencer_of(&r->me.config, r->me.view)];
 	replica_set staying = staying_find(r);
-	bool led = r->active ? !is_starved(r)
-			     : neobft_source_is_alive(r, s) && set_has(staying, neobft_leader(r));
+	/* A log that overflows while a slow replica holds up its checkpoint has work left. */
+	bool fed = r->voted > r->stable ? neobft_log_is_fed(r) : !is_starved(r);
+	bool led =
+	    r->active ? fed : neobft_source_is_alive(r, s) && set_has(staying, neobft_leader(r));
 	return led && quorum_count(staying) >= r->me.quorum;
 }
 

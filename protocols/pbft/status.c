@@ -233,6 +233,7 @@ status_tick(struct pbft *r, struct outbox *out)
 	heartbeat_tick(
 	    &r->heartbeat, &(struct heartbeat_status){r->backoff.doublings, r->silent, moved}, out);
 	bool refuses = r->active && r->refused > r->committed;
+	refuses &= r->me.now_ns >= r->signing.remembered_ns; /* else a client may be the cause */
 	churn_tick(&r->churn, &r->me, &r->backoff, r->me.view,
 	    !refuses && heartbeat_may_be_viable(&r->heartbeat, r->backoff.doublings,
 			    COLUMN(r->asked, r->me.config.replicas_count)));

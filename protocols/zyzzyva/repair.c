@@ -131,12 +131,18 @@ repair_tick(struct zyzzyva *r, struct outbox *out)
 	heartbeat_tick(
 	    &r->heartbeat, &(struct heartbeat_status){r->backoff.doublings, r->silent, moved}, out);
 	bool refuses = r->active && r->refused > r->top;
+	refuses &= r->me.now_ns >= r->signing.remembered_ns; /* else a client may be the cause */
 	churn_tick(&r->churn, &r->me, &r->backoff, r->me.view,
 	    !refuses &&
 		heartbeat_may_be_viable(&r->heartbeat, r->backoff.doublings, replica_asked(r)));
 	if (replica_speaks(r) && replica_leads(r) && heartbeat_disk_is_slow(&r->heartbeat))
 		leave_begin(r, r->me.view + 1,
 		    "leaves view %lu for %lu, executed %lu: its own disk is slow", out);
+	/* A rollback costs a request its place, so a long view need not have served it. */
+	uint64_t waited_ns = max_u64(requests_waited_ns(&r->requests),
+	    r->doubt > r->certified ? r->me.now_ns - r->doubt_ns : 0);
+	if (waited_ns > CHURN_EARLY_TIMEOUTS * r->me.config.view_timeout_ns)
+		r->churn.since_ns = r->me.now_ns;
 	if (proposal_is_lost(r, moved))
 		leave_begin(r, r->me.view + 1,
 		    "leaves view %lu for %lu, executed %lu: it has lost its own proposal", out);

@@ -109,7 +109,7 @@ sim_build = {
 # Of the suite 'simulated' is what does the same in every build, byte for byte, by sim_hash.
 
 # The simulator itself, and toy protocols that it must catch.
-sim_suites = ['sim', 'delays', 'disk_waits', 'authoring', 'equal_terms']
+sim_suites = ['sim', 'delays', 'disk_waits', 'bursts', 'authoring', 'equal_terms']
 if get_option('b_sanitize') == 'none'
   sim_suites += 'mutants'
 endif

@@ -210,6 +210,11 @@ search_obstruction_ending(struct drawer *d)
 		add(d, (struct fault){.kind = FAULT_SLOW_DISK,
 			   .from = slow,
 			   .amount = PICK(&d->random, 1, 6, 16, 28) * d->timeout_ns / 4});
+	else if (chance(d, 50))
+		add(d, (struct fault){.kind = chance(d, 50) ? FAULT_SLOW : FAULT_JITTER,
+			   .from = correct,
+			   .to = correct,
+			   .amount = (1 + below(d, 4)) * d->timeout_ns});
 	else
 		batches.amount = PICK(&d->random, 3, 5, 9) * d->timeout_ns / 2;
 	/* Only the slow replica has the last entries when the view fails. */

@@ -554,7 +554,7 @@ each_client_await(struct sim *sim)
 
 /*
  * All other faults end. Timeouts must then grow until batches get through, even if empty proposals
- * and view changes are quick. Beside liars a slow disk stays, too.
+ * and view changes are quick. Beside liars slow disks and links stay, too.
  */
 static void
 slow_batches_judge(struct sim *sim, struct fault f)
@@ -564,13 +564,15 @@ slow_batches_judge(struct sim *sim, struct fault f)
 		return;
 	for (uint32_t i = 0; i < sim->active_count; i++) {
 		const struct fault *other = &sim->schedule.list[sim->active[i]];
-		if (other->end_ns != FAULT_NEVER && (other->kind != FAULT_SLOW_DISK || liars == 0))
+		bool slows = other->kind == FAULT_SLOW_DISK || other->kind == FAULT_SLOW ||
+			     other->kind == FAULT_JITTER;
+		if (other->end_ns != FAULT_NEVER && (!slows || liars == 0))
 			sim_fault_end(sim, sim->active[i]);
 	}
 	faults_turn(sim);
 	if (!answers_await(sim, sim->options.clients))
 		sim_fail(sim,
-		    "service: the network is sound, and clients wait for %" PRIu64 " view timeouts",
+		    "service: nothing is lost, and clients wait for %" PRIu64 " view timeouts",
 		    adapt_timeouts(sim));
 	/*
 	 * If heartbeats queue behind it, a batch must cross its link within a timeout

@@ -704,7 +704,22 @@ passes_keep_views_long(void)
 	close_replica();
 }
 
+static void
+waiting_is_no_calm(void)
+{
+	open_story();
+	rig.r->churn.count = CHURN_VIEWS - 1;
+	CU_ASSERT_EQUAL(request_comes(2, 1), STEPPED);
+	for (uint32_t i = 0; i < (CHURN_CALM_TIMEOUTS + 1) * ZYZZYVA_TICKS_PER_TIMEOUT; i++) {
+		forget_sent();
+		wait_ns(TICK_NS);
+	}
+	CU_ASSERT_NOT_EQUAL(rig.r->churn.count, 0);
+	close_replica();
+}
+
 static const struct unit_story stories[] = {
+    {"a long view that leaves a client waiting is no calm", waiting_is_no_calm},
     {"a censor's batches ease no timeout", censors_ease_no_timeout},
     {"views stay long once a request is passed over", passes_keep_views_long},
     {"a lost VIEW-CHANGE is repeated", lost_change_is_repeated},

@@ -14,6 +14,7 @@ enum {
 	FLAG_SLOW = 1 << 2,
 	FLAG_RESIGNS = 1 << 3, /* the digest is a struct resignation_note */
 	FLAG_WAITS = 1 << 4,   /* it hears no quorum, but the others' slow disks may explain that */
+	FLAG_RECOVERS = 1 << 5, /* with FLAG_UNABLE */
 	NUMBER_SHIFT = 8,
 	BEATS_PER_TIMEOUT = 4,
 	SILENCE_TIMEOUTS = 2, /* view timeouts after which a replica counts as dead */
@@ -183,9 +184,11 @@ heartbeat_on_message(
 	h->disk_ns[header->sender] = header->seq;
 	h->alive = sender_is_unable(h, header) ? h->alive & ~bit : h->alive | bit;
 	h->slow = (header->view & FLAG_SLOW) != 0 ? h->slow | bit : h->slow & ~bit;
+	h->recovering =
+	    (header->view & FLAG_RECOVERS) != 0 ? h->recovering | bit : h->recovering & ~bit;
 	bool asks = h->me->now_ns - h->asked_ns < h->me->config.view_timeout_ns;
 	if ((header->view & FLAG_ASKS) != 0 && !asks)
-		beat(h, recovering ? FLAG_UNABLE : 0, out);
+		beat(h, recovering ? FLAG_UNABLE | FLAG_RECOVERS : 0, out);
 }
 
 bool
@@ -319,6 +322,7 @@ heartbeat_tick(struct heartbeat *h, const struct heartbeat_status *status, struc
 	replica_set heard = h->heard | replica_bit(me->config.self);
 	h->alive &= heard;
 	h->slow &= heard;
+	h->recovering &= heard;
 	bool writes = me->config.durable && status->progressed;
 	bool stale = me->config.durable && !h->untimed && sample_is_stale(h, status->backoff);
 	if (overdue || stale || (writes && (disk_is_doubtful(h) || probe_is_due(h))))
@@ -328,8 +332,8 @@ heartbeat_tick(struct heartbeat *h, const struct heartbeat_status *status, struc
 	if (h->expects || (writes && disk_is_doubtful(h))) {
 		h->asked_ns = me->now_ns;
 		beat(h,
-		    FLAG_ASKS | (unable ? FLAG_UNABLE : 0) |
-			(quorum_is_overdue(h) ? FLAG_WAITS : 0),
+		    FLAG_ASKS | (status->recovering ? FLAG_RECOVERS : 0) |
+			(unable ? FLAG_UNABLE : 0) | (quorum_is_overdue(h) ? FLAG_WAITS : 0),
 		    out);
 	}
 }

@@ -22,15 +22,16 @@ enum { HEARTBEAT_BACKOFF_FREE = 1 }; /* doublings that a view gets without heart
 
 struct heartbeat {
 	const struct member *me;
-	uint8_t type;	     /* of the message in this protocol */
-	bool untimed;	     /* set by a protocol none of whose waits depend on disk samples */
-	bool expects;	     /* it asks for heartbeats at every tick */
-	uint32_t slow_count; /* consecutive samples in which the own disk was the slow one */
-	replica_set heard;   /* mask: other replicas that were recently heard */
-	replica_set alive;   /* mask: replicas that were recently heard, and can take part */
-	replica_set late;    /* mask: no longer alive, but their own disks may explain that */
-	replica_set slow;    /* mask: replicas that call their disk slow, this one included */
-	replica_set rewound; /* mask: an old number has counted despite their slow disk */
+	uint8_t type;		/* of the message in this protocol */
+	bool untimed;		/* set by a protocol none of whose waits depend on disk samples */
+	bool expects;		/* it asks for heartbeats at every tick */
+	uint32_t slow_count;	/* consecutive samples in which the own disk was the slow one */
+	replica_set heard;	/* mask: other replicas that were recently heard */
+	replica_set alive;	/* mask: replicas that were recently heard, and can take part */
+	replica_set late;	/* mask: no longer alive, but their own disks may explain that */
+	replica_set slow;	/* mask: replicas that call their disk slow, this one included */
+	replica_set recovering; /* mask: other replicas that say so */
+	replica_set rewound;	/* mask: an old number has counted despite their slow disk */
 	uint64_t sent_ns;
 	uint64_t asked_ns;    /* the last tick at which this replica wanted heartbeats */
 	uint64_t beating_ns;  /* since when some other replica has been heard all the time */
@@ -108,8 +109,8 @@ enum { HEARTBEAT_CENSORED_PASSES = 3 };
 
 /*
  * A primary's batch is executed, and the oldest request has waited so long. A censor's load can
- * keep a slow replica too busy to seem alive, so heartbeats shorten no view of a primary that
- * is heard, once several have passed over one request.
+ * keep a slow replica too busy to seem alive, so the silence of backups shortens no view
+ * once several have passed over one request.
  */
 static inline void
 heartbeat_on_batch(struct heartbeat *h, const struct backoff *backoff, uint64_t waited_ns)
@@ -128,10 +129,12 @@ heartbeat_timeout_ns(const struct heartbeat *h, uint32_t doublings, struct colum
 	if (doublings > HEARTBEAT_BACKOFF_FREE) {
 		uint16_t primary = bft_primary(&me->config, me->config.instance, me->view);
 		bool heard = primary == me->config.self || set_has(h->heard, primary);
+		replica_set left = column_at_least(asked, me->view + 1);
+		replica_set willing = me->everybody & ~left & ~h->recovering;
+		heard &= set_has(willing, primary) && quorum_count(willing) >= me->quorum;
 		if (heard && h->passes >= HEARTBEAT_CENSORED_PASSES)
 			return me->config.view_timeout_ns << doublings;
-		if (!heartbeat_view_is_viable(
-			h, replica_bit(primary), column_at_least(asked, me->view + 1)))
+		if (!heartbeat_view_is_viable(h, replica_bit(primary), left))
 			doublings = HEARTBEAT_BACKOFF_FREE;
 	}
 	return me->config.view_timeout_ns << doublings;

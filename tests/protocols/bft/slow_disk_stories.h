@@ -17,7 +17,8 @@ enum {
 	WRITE_NS = 15 * TIMEOUT_NS, /* the limit in docs/operating/durability.md */
 	PATIENCE_TIMEOUTS = 3000,
 	HELD_MAX = 32768,
-	UNABLE = 1 << 1, /* a flag of heartbeats */
+	UNABLE = 1 << 1, /* flags of heartbeats */
+	RECOVERS = 1 << 5,
 };
 
 /* What the slow replica has sent waits here for the records that it kept before. */
@@ -210,6 +211,13 @@ dead_primary_after_passes(void)
 	h.passes = HEARTBEAT_CENSORED_PASSES;
 	CU_ASSERT_EQUAL(heartbeat_timeout_ns(&h, BACKOFF_DOUBLINGS_MAX, COLUMN(asked, 4)),
 	    h.me->config.view_timeout_ns << HEARTBEAT_BACKOFF_FREE);
+	for (uint64_t recovers = 0; recovers < 2; recovers++) {
+		struct message_header beat = {
+		    .view = (1 + recovers) << 8 | UNABLE | recovers * RECOVERS};
+		heartbeat_on_message(&h, &(struct message){.header = &beat}, false, NULL);
+		CU_ASSERT_EQUAL(heartbeat_timeout_ns(&h, BACKOFF_DOUBLINGS_MAX, COLUMN(asked, 4)),
+		    h.me->config.view_timeout_ns * (recovers ? 2 : 64));
+	}
 }
 
 static void

@@ -176,8 +176,11 @@ heartbeat_on_message(
 		h->beating_ns = h->me->now_ns;
 	h->heard |= bit;
 	h->late &= ~bit;
-	if (h->expects && header->seq <= h->me->config.view_timeout_ns / SILENCE_WRITES)
-		gaps_note(&h->gaps[header->sender], h->me, h->heard_ns[header->sender]);
+	/* Silence that the sender's disk explains is no gap of the link. */
+	uint64_t heard_ns = h->heard_ns[header->sender];
+	bool wrote = (h->me->now_ns - heard_ns) / SILENCE_WRITES < header->seq;
+	if (h->expects)
+		gaps_note(&h->gaps[header->sender], h->me, wrote ? h->me->now_ns : heard_ns);
 	else
 		h->gaps[header->sender] = (struct gaps){0};
 	h->heard_ns[header->sender] = h->me->now_ns;

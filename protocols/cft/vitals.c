@@ -180,14 +180,12 @@ disk_judge(struct vitals *v, uint64_t latency_ns, bool leads)
 	return faster;
 }
 
-/* Silence counts as a gap of the link only while a probe was under way, and the disks are fast. */
+/* Silence counts as a gap of the link only while a probe was under way. */
 static void
 gaps_update(struct vitals *v, struct vitals_peer *peer, const struct vitals_probe *answer)
 {
 	const struct member *me = v->me;
 	gaps_note(&peer->gaps, me, max_u64(peer->answered_ns, answer->clock.sent_ns));
-	if (max_u64(v->disk_ns, answer->disk_ns) > me->config.view_timeout_ns / MUTE_WRITES)
-		peer->gaps = (struct gaps){0};
 	v->gap_ns = 0;
 	for (uint32_t i = 0; i < me->config.replicas_count; i++) {
 		const struct gaps *g = &v->peers[i].gaps;

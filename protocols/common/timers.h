@@ -121,7 +121,7 @@ disk_lag_is_long(const struct disk_lag *b, const struct member *me)
 	return b->busy_ns != 0 && me->now_ns - b->busy_ns > me->config.view_timeout_ns / 4;
 }
 
-enum { GAPS_REPEATS = 16, GAPS_TIMEOUTS_MAX = 16, GAPS_STEADY_TIMEOUTS = 8 };
+enum { GAPS_REPEATS = 16, GAPS_TIMEOUTS_MAX = 10, GAPS_STEADY_TIMEOUTS = 8 };
 
 /*
  * Adapts a failure detector to a link that delivers in bursts: a peer that keeps returning from

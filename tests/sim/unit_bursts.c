@@ -14,6 +14,7 @@ enum { TIMEOUT_NS = 5000000, PATIENCE_TIMEOUTS = 3000, OPERATIONS = 6 };
 
 struct links {
 	uint64_t period_ns;
+	uint64_t disk_ns;
 	replica_set dead;
 	bool everywhere; /* those of clients and sequencers too */
 	bool served;
@@ -53,6 +54,7 @@ serves(const struct protocol *p, struct links links)
 	const struct sim_surroundings around = {.delay_min_ns = 10000,
 	    .delay_spread_ns = 10000,
 	    .fifo = true,
+	    .disk_ns = links.disk_ns,
 	    .service_ns = 1000,
 	    .horizon_ns = FAULT_NEVER / 2,
 	    .client_nodes = 1};
@@ -63,6 +65,10 @@ serves(const struct protocol *p, struct links links)
 	config.options.clients = 1;
 	config.options.instances = 1;
 	config.options.retry_ns = TIMEOUT_NS / 5;
+	config.options.data = links.disk_ns != 0 ? "disk" : NULL;
+	/* Its retries would fill the log: see the exception in docs/operating/durability.md. */
+	if (links.disk_ns != 0 && strcmp(p->name, "fastpaxos") == 0)
+		config.options.retry_ns = 2ULL * TIMEOUT_NS;
 	config.seed = 1;
 	config.preset = PRESET_NONE;
 	config.drawn = false;
@@ -93,6 +99,9 @@ every_mode_adapts(void)
 			    p, (struct links){.period_ns = 4ULL * TIMEOUT_NS << (variant == 3),
 				   .dead = variant % 2,
 				   .everywhere = variant >= 2}));
+		struct links slow = {.period_ns = 8ULL * TIMEOUT_NS, .disk_ns = TIMEOUT_NS / 3};
+		if ((p->flags & PROTOCOL_DURABLE) != 0)
+			CU_ASSERT(serves(p, slow));
 	}
 }
 

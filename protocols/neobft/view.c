@@ -387,6 +387,14 @@ may_take_part(const struct neobft *r, uint32_t replica)
 	return hangs ? !is_unlinked(r, replica) : is_linked(r, replica);
 }
 
+/* Its sequencer has restarted, or this replica has taken another log since it confirmed. */
+static bool
+offer_is_obsolete(const struct neobft *r, const struct source *s)
+{
+	return (r->offered.present && r->offered.offer.life != s->life) ||
+	       (r->made.rank == r->me.view + 1 && r->made_from != r->start.rank);
+}
+
 /* Can the view not begin, however long it is given? */
 static bool
 cannot_begin(const struct neobft *r)
@@ -398,8 +406,7 @@ cannot_begin(const struct neobft *r)
 	uint32_t leader = (uint32_t)neobft_leader(r);
 	bool needed = r->unproven != 0 && r->unproven <= r->top && may_take_part(r, leader);
 	return !neobft_source_is_alive(r, s) || (is_unlinked(r, leader) && !needed) ||
-	       (r->offered.present && r->offered.offer.life != s->life) ||
-	       (r->made.rank == r->me.view + 1 && r->made_from != r->start.rank);
+	       offer_is_obsolete(r, s);
 }
 
 /*
@@ -509,6 +516,9 @@ is_viable(const struct neobft *r)
 {
 	const struct source *s = &r->sources[neobft_sequencer_of(&r->me.config, r->me.view)];
 	replica_set staying = staying_find(r);
+	if (!r->active &&
+	    (offer_is_obsolete(r, s) || (r->offered.present && offer_is_unprovable(r))))
+		return false;
 	/* A log that overflows while a slow replica holds up its checkpoint has work left. */
 	bool fed = r->voted > r->stable ? neobft_log_is_fed(r) : !is_starved(r);
 	bool led =

@@ -21,7 +21,7 @@ enum {
 	FINAL_PACES = 2,  /* usual views that final votes may take beside a round trip, ... */
 	FINAL_TICKS = 3,  /* ... but so many ticks at most */
 	ROOM_TICKS = 2,	  /* how long a leader waits for room, beside a round trip */
-	ROOM_PACES = 4,	  /* ... or so many usual views, within a quarter of the timeout */
+	ROOM_PACES = 4,	  /* ... or so many usual views, within a quarter of a long timeout */
 	SURPLUS_VIEWS = 4, /* how far ahead surplus requests go: further than propose_hint() */
 	LULL_PART = 4, /* of a view: so long do no requests come, where no more are on their way */
 };
@@ -451,8 +451,8 @@ room_deadline(const struct chain *r)
 		     r->committed - r->executed >= config->window;
 	if (!comes || !has_payload(r) || !payload_is_old(r))
 		return 0;
-	uint64_t slow_ns =
-	    min_u64(ROOM_PACES * r->pace_ns, backoff_timeout_ns(&r->backoff, &r->me) / 4);
+	uint64_t paces = r->backoff.doublings > HEARTBEAT_BACKOFF_FREE ? ROOM_PACES : 0;
+	uint64_t slow_ns = min_u64(paces * r->pace_ns, backoff_timeout_ns(&r->backoff, &r->me) / 4);
 	/* A checkpoint begins only once siblings have let its block be executed. */
 	uint64_t since_ns = max_u64(r->timer_ns, has_siblings(r) ? r->executed_ns : 0);
 	return since_ns + max_u64(ROOM_TICKS * r->tick_ns + config->round_trip_ns, slow_ns);

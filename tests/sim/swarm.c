@@ -478,7 +478,8 @@ speed_judge(struct sim *sim)
 		;
 	if (sim->oracle.asked >= sim->operations || sim->view_common != view)
 		return;
-	if (set_has(play.slow, sim_leader(sim)))
+	/* A power cut may have undone its leaving for this view. Then it is only a backup. */
+	if (set_has(play.slow, sim_leader(sim)) && node_view(&sim->nodes[sim_leader(sim)]) >= view)
 		sim_fail(
 		    sim, "speed: the leader stays, and each operation waits for its slow disk");
 	if (set_has(play.cut_off, sim_leader(sim)))

@@ -120,12 +120,8 @@ bft_client_init(void *self, const struct protocol_config *config, const struct b
 	/*
 	 * "The client waits for f + 1 replies [...] with the same t and r, before
 	 * accepting the result r. This ensures that the result is valid, since at
-	 * most f replicas can be faulty." (OSDI'99, 4.1) Where reads are not ordered,
-	 * that is too few: f + 1 replicas may have executed a write whose client goes
-	 * on, and a later read find q others that have not. So there q must have
-	 * executed it, which share a correct replica with the q of every later read
-	 * (Berger, Reiser, Bessani, SRDS'21). For that to end, correct replicas must
-	 * hand each other what a faulty primary kept from f of them: see status.c.
+	 * most f replicas can be faulty." (OSDI'99, 4.1) With unordered reads the paper
+	 * needs q, but see threshold_of().
 	 */
 	c->needed.finals = config->reads ? c->needed.quorum : quorum_weak(config->faults);
 	if (replier_is_alone(c))
@@ -691,7 +687,8 @@ on_reply(struct client *c, uint32_t index, const struct event *event, struct out
 	if (c->tardy != 0 && (m->body_size > 0 || replier_is_alone(c)) &&
 	    replier_bit(c, index) == b.bit)
 		c->tardy &= ~b.bit;
-	if (votes_suffice(&slot->votes, &b, &c->needed)) {
+	struct threshold needed = threshold_of(c, index);
+	if (votes_suffice(&slot->votes, &b, &needed)) {
 		if (body_at_hand(slot, m, &b))
 			bft_client_complete(c, index, event, out);
 		else

@@ -82,6 +82,16 @@ struct client {
 	void *path;	 /* of struct client_path: its own memory, zeroed, aligned to 64 */
 };
 
+/* Faulty replicas may withhold replies while a correct one lags. See read_queue.h for safety. */
+static inline struct threshold
+threshold_of(const struct client *c, uint32_t index)
+{
+	struct threshold needed = c->needed;
+	if (c->ops.config.reads && c->ops.list[index].tries > 0 && !c->slots[index].reading)
+		needed.finals = quorum_weak(c->ops.config.faults);
+	return needed;
+}
+
 /* All are called between other work of a step, and keep to its bounds: one send, one completion. */
 struct client_path {
 	size_t (*size)(const struct protocol_config *config); /* bytes of its own memory */

@@ -7,6 +7,7 @@
  * when a read began. q replicas had voted to commit it, and a correct one of them is among the q
  * that answer. Its reply is of a committed state that includes the batch. Without the wait, equal
  * values from before and after a write could form a quorum, and a later read return the write.
+ * The argument needs only that the batch is committed, so f + 1 replies suffice for a write.
  */
 #ifndef OSKR_PROTOCOLS_BFT_READ_QUEUE_H
 #define OSKR_PROTOCOLS_BFT_READ_QUEUE_H

@@ -98,6 +98,23 @@ q_where_reads_are_not_ordered(void)
 }
 
 static void
+weak_quorum_after_a_retry(void)
+{
+	open_reads(7, 2);
+	submit();
+	expect_asked(0);
+	CU_ASSERT_EQUAL(wait_for_send(), RETRY_NS);
+	expect_asked_all();
+	body(0, "true");
+	body(1, "true");
+	says(2, MESSAGE_REPLY, BFT_REPLY_TENTATIVE, "true");
+	expect_nothing();
+	body(3, "true");
+	expect_result("true");
+	client_close();
+}
+
+static void
 q_tentative_ones(void)
 {
 	open_plain(7, 2);
@@ -618,6 +635,7 @@ static const struct unit_story stories[] = {
     {"f liars first", f_liars_first},
     {"each liar says something else", each_liar_says_something_else},
     {"q where reads are not ordered", q_where_reads_are_not_ordered},
+    {"f + 1 after a retry", weak_quorum_after_a_retry},
     {"q tentative ones", q_tentative_ones},
     {"tentative ones of one view", tentative_ones_of_one_view},
     {"final ones replace tentative ones", final_ones_replace_tentative_ones},

@@ -17,7 +17,7 @@ enum {
 };
 static_assert(3 * (VIEWS_FUTILE + DOUBLINGS_MAX) + 2 * SLACK < MINBFT_SPARE, "views have room");
 
-/* 3K while unheard, K for undecided batches, K per lying primary, and 2K to reach a checkpoint. */
+/* (3 + f)K while unheard or ignored, K for undecided batches, and 2K to reach a checkpoint. */
 uint64_t
 minbft_budget_size(const struct protocol_config *config)
 {
@@ -50,9 +50,36 @@ minbft_budget_is_freed(const struct minbft *r, const struct track *own)
 	       !RULE(MINBFT_STALE_TRACKS);
 }
 
+/*
+ * A liar may propose every checkpoint, and ignore this replica in each. But what a view decides is
+ * in all later logs, and their checkpoints must cover its members: minbft_log_covers_members().
+ */
+bool
+minbft_budget_is_overdrawn(const struct minbft *r, uint32_t who)
+{
+	const struct stream *s = &r->streams[who];
+	return s->at.counter - s->base.counter > (3 + r->me.config.faults) * r->interval + SLACK &&
+	       s->base.slot + r->interval < r->checkpoints.stable;
+}
+
+/* The others' timeouts do not grow while checkpoints cover them, so this replica skips views. */
+bool
+minbft_budget_allows_change(const struct minbft *r)
+{
+	uint32_t count = r->views_failed + r->views_ignored;
+	if (r->views_ignored < VIEWS_HURRIED || count <= VIEWS_FUTILE)
+		return true;
+	uint32_t doublings = min_u32(count - VIEWS_FUTILE, DOUBLINGS_MAX);
+	return r->me.now_ns - r->left_ns >= timer_doubled(r->me.config.view_timeout_ns, doublings);
+}
+
 bool
 minbft_budget_allows(const struct minbft *r, uint64_t seq)
 {
+	uint16_t self = r->me.config.self;
+	if (minbft_budget_is_overdrawn(r, self) && !minbft_leads(r) &&
+	    !set_has(minbft_log_members(r, r->said.view), self))
+		return false;
 	return seq <= r->committed + 1 ||
 	       spent(r) + r->checkpoints.stable <= r->committed + r->interval + SLACK;
 }

@@ -26,6 +26,32 @@ minbft_log_begin(struct minbft *r, const struct start *start)
 		*place = *start;
 }
 
+replica_set
+minbft_log_members(const struct minbft *r, uint64_t view)
+{
+	const struct start *start = minbft_log_start(r, view);
+	struct new_view said = {0};
+	if (start != NULL)
+		memcpy(&said, start->digest32, sizeof(said));
+	return set_join(said.members, said.members_upper);
+}
+
+/* Its primary has read them all. The stable checkpoint covers those up to its own view. */
+bool
+minbft_log_covers_members(const struct minbft *r, uint64_t view, const struct track *tracks)
+{
+	const struct start *start = minbft_log_start(r, view);
+	while (start != NULL && start->view > r->floor && start->from != start->view) {
+		replica_set left = minbft_log_members(r, start->view);
+		for (; left != 0; left &= left - 1) {
+			if (tracks[set_first(left)].change < start->view)
+				return false;
+		}
+		start = minbft_log_start(r, start->from);
+	}
+	return true;
+}
+
 const struct message_header *
 minbft_log_prepare(const struct minbft *r, uint64_t view, uint64_t seq)
 {
@@ -326,7 +352,8 @@ is_right(struct minbft *r, uint64_t view, uint64_t seq, bool late)
 		return false;
 	const struct track *tracks = tracks_of(r, s, b);
 	return said.tracks_count == 0 || (minbft_stream_tracks_hold(r, &said, tracks) &&
-					     tracks_advance(r, view, seq, tracks));
+					     tracks_advance(r, view, seq, tracks) &&
+					     minbft_log_covers_members(r, h->view, tracks));
 }
 
 /*

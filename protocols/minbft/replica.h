@@ -226,12 +226,14 @@ struct minbft {
 	uint64_t floor; /* the view in which the stable checkpoint's slot was proposed */
 	struct start starts[MINBFT_STARTS];
 	struct start floor_start;
-	bool rejudge;	       /* something was read that an unsure NEW-VIEW may rest on */
-	uint32_t views_failed; /* own VIEW-CHANGEs for views above `floor` */
+	bool rejudge;		/* something was read that an unsure NEW-VIEW may rest on */
+	uint32_t views_failed;	/* own VIEW-CHANGEs for views above `floor` */
+	uint32_t views_ignored; /* those for other views that no checkpoint covers */
 
 	/* Timers. */
 	uint64_t asked; /* the view that this replica asks for; at most said.change: none */
 	uint64_t progress_ns;
+	uint64_t left_ns;      /* when this replica said its last VIEW-CHANGE */
 	uint64_t full_ns;      /* when f + 1 had left for said.change; 0: not yet */
 	replica_set premature; /* those of them whose logs have a batch from the future */
 	bool futile;	       /* the view has visibly failed, so more time does not help */
@@ -354,6 +356,10 @@ bool minbft_budget_is_heard(const struct minbft *r);
 bool minbft_budget_is_freed(const struct minbft *r, const struct track *own);
 /* May this replica spend one on proposing or accepting this slot? */
 bool minbft_budget_allows(const struct minbft *r, uint64_t seq);
+/* Have checkpoints ignored so many of its values that it votes only as a member of a NEW-VIEW? */
+bool minbft_budget_is_overdrawn(const struct minbft *r, uint32_t who);
+/* May this replica spend one on a VIEW-CHANGE now? */
+bool minbft_budget_allows_change(const struct minbft *r);
 /* Should the primary fill the log up to the next checkpoint with empty batches? */
 bool minbft_budget_is_low(const struct minbft *r);
 /* May it ask for a view although no quorum is heard? */
@@ -418,6 +424,10 @@ void minbft_stream_cover(struct minbft *r, const struct track *tracks);
 
 const struct start *minbft_log_start(const struct minbft *r, uint64_t view);
 void minbft_log_begin(struct minbft *r, const struct start *start);
+/* Whose VIEW-CHANGEs a view began with; 0 if that is not known. */
+replica_set minbft_log_members(const struct minbft *r, uint64_t view);
+/* Does a checkpoint of this view cover the VIEW-CHANGEs on which the view's log rests? */
+bool minbft_log_covers_members(const struct minbft *r, uint64_t view, const struct track *tracks);
 /* The PREPARE at a slot, by the log of a view, and its digest; NULL: it is not known. */
 const struct message_header *minbft_log_prepare(
     const struct minbft *r, uint64_t view, uint64_t seq);

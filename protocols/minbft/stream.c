@@ -250,11 +250,14 @@ start_read(struct entry *e)
 	memcpy(e->start.digest32, h->digest, sizeof(e->start.digest32));
 }
 
-/* Is this message of the own stream one of r->views_failed? */
-static bool
-is_failure(const struct minbft *r, const struct entry *e)
+/* Counts a message of the own stream if it is a VIEW-CHANGE. */
+static void
+change_count(struct minbft *r, const struct entry *e)
 {
-	return e->said.header.type == MINBFT_VIEW_CHANGE && e->said.header.view > r->floor;
+	if (e->said.header.type != MINBFT_VIEW_CHANGE)
+		return;
+	r->views_failed += e->said.header.view > r->floor;
+	r->views_ignored += e->said.header.view <= r->floor;
 }
 
 /* The next message of a replica that can be read, or NULL. */
@@ -314,7 +317,8 @@ stream_advance(struct minbft *r, uint32_t who)
 	if (e->said.header.type == MINBFT_NEW_VIEW)
 		start_read(e);
 	r->rejudge |= e->verdict == START_UNSURE || e->said.header.type == MINBFT_VIEW_CHANGE;
-	r->views_failed += who == r->me.config.self && is_failure(r, e);
+	if (who == r->me.config.self)
+		change_count(r, e);
 	return true;
 }
 
@@ -461,8 +465,9 @@ minbft_stream_cover(struct minbft *r, const struct track *tracks)
 	}
 	const struct stream *own = &r->streams[r->me.config.self];
 	r->views_failed = 0;
+	r->views_ignored = 0;
 	for (uint64_t c = own->base.counter + 1; c <= own->at.counter; c++)
-		r->views_failed += is_failure(r, place_of(r, r->me.config.self, c));
+		change_count(r, place_of(r, r->me.config.self, c));
 	r->rejudge = true;
 	/* Others have read what this replica does not know of: as in said_store(). */
 	r->silent |= r->streams[r->me.config.self].at.counter > r->said.counter && !r->remembering;

@@ -195,12 +195,14 @@ view_leave(struct minbft *r, struct outbox *out)
 	if (wanted <= r->said.change && minbft_leads(r) && r->backoff.progress > 0 &&
 	    heartbeat_disk_is_slow(&r->heartbeat))
 		wanted = r->said.change + 1;
-	if (wanted <= r->said.change || !minbft_stream_is_open(r))
+	if (wanted <= r->said.change || !minbft_stream_is_open(r) ||
+	    !minbft_budget_allows_change(r))
 		return false;
 	outbox_note(
 	    out, "leaves view %lu for %lu, executed %lu", r->said.view, wanted, r->executed);
 	r->said.change = wanted;
 	view_judge(r);
+	r->left_ns = r->me.now_ns;
 	r->full_ns = 0;
 	r->premature = 0;
 	r->figures.view_changes++;
@@ -321,6 +323,29 @@ members_choose(struct minbft *r)
 	return members;
 }
 
+/*
+ * Overdrawn replicas vote only as members. Adds those whose logs need no batch of another view than
+ * `from`. The rest then enter this view, and so qualify in the next. False: one is still awaited.
+ */
+static bool
+members_extend(struct minbft *r, uint64_t from, replica_set *members)
+{
+	bool awaited = false;
+	for (replica_set left = r->me.everybody & ~*members; left != 0; left &= left - 1) {
+		uint32_t who = set_first(left);
+		const struct track *t = &r->streams[who].at;
+		if (!minbft_budget_is_overdrawn(r, who) || t->view > from ||
+		    t->change > r->said.change)
+			continue;
+		if (has_left(r, t) && (t->view < from || minbft_log_is_here(r, from, t->slot,
+							     r->peers[who].clock_agrees)))
+			*members |= replica_bit(who);
+		else
+			awaited |= minbft_is_recent(r, r->peers[who].linked_ns);
+	}
+	return !awaited || r->me.now_ns - r->full_ns >= timeout_ns(r) / 4;
+}
+
 static bool
 view_make(struct minbft *r, struct outbox *out)
 {
@@ -332,6 +357,8 @@ view_make(struct minbft *r, struct outbox *out)
 		return false;
 	replica_set members = members_choose(r);
 	if (quorum_count(members) < r->me.quorum ||
+	    minbft_view_decide(r, r->said.change, members, &decision) != FOUND ||
+	    !members_extend(r, decision.from, &members) ||
 	    minbft_view_decide(r, r->said.change, members, &decision) != FOUND)
 		return false;
 	r->said.view = r->said.change;

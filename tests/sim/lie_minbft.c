@@ -51,8 +51,12 @@ tracks_repeat(const struct minbft *r, void *body)
 {
 	struct prepare_head *head = body;
 	struct track *tracks = (void *)(head + 1);
-	for (uint64_t i = 0; i < head->tracks_count; i++)
-		tracks[i] = i != r->me.config.self ? r->marks[i] : tracks[i];
+	for (uint64_t i = 0; i < head->tracks_count; i++) {
+		const struct track read = tracks[i];
+		tracks[i] = i != r->me.config.self ? r->marks[i] : read;
+		if (!minbft_log_covers_members(r, head->view, tracks))
+			tracks[i] = read;
+	}
 }
 
 /* Claims less than it has read or accepted. Nobody can disprove that, so it stays in the game. */

@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
+protocol_units += {'budget_minbft': files('unit_budget_minbft.c')}
 protocol_scenarios += {
   'scenarios_minbft': files('unit_scenarios_minbft.c'),
   'decoys_minbft': files('unit_decoys_minbft.c'),

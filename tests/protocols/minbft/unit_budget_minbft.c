@@ -1,0 +1,62 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The spending of a MinBFT replica whose counter values the checkpoints ignore. */
+#include <stdlib.h>
+
+#include "protocols/minbft/replica.h"
+#include "tests/support/unit.h"
+
+enum { INTERVAL = 16, TIMEOUT_NS = 1000, VIEW = 3, SELF = 2, STABLE = 10 * INTERVAL };
+
+/* A backup that has voted for every slot. No checkpoint covers any of its votes. */
+static struct minbft *
+ignored_open(uint64_t members)
+{
+	struct minbft *r = calloc(1, sizeof(*r));
+	check(r != NULL);
+	r->me.config = (struct protocol_config){
+	    .replicas_count = 3, .faults = 1, .self = SELF, .view_timeout_ns = TIMEOUT_NS};
+	r->interval = INTERVAL;
+	r->checkpoints.stable = r->committed = STABLE;
+	r->said = (struct track){.counter = STABLE, .view = VIEW, .slot = STABLE, .change = VIEW};
+	r->streams[SELF].at = r->said;
+	const struct new_view said = {.members = members};
+	struct start start = {.view = VIEW};
+	memcpy(start.digest32, &said, sizeof(said));
+	minbft_log_begin(r, &start);
+	return r;
+}
+
+static void
+votes_only_as_a_member(void)
+{
+	struct minbft *member = ignored_open(1U | 1U << SELF);
+	struct minbft *other = ignored_open(1U | 1U << 1);
+	CU_ASSERT_TRUE(minbft_budget_allows(member, STABLE + 1));
+	CU_ASSERT_FALSE(minbft_budget_allows(other, STABLE + 1));
+	other->streams[SELF].base = other->said;
+	CU_ASSERT_TRUE(minbft_budget_allows(other, STABLE + 1));
+	free(member);
+	free(other);
+}
+
+static void
+view_changes_slow_down(void)
+{
+	struct minbft *r = ignored_open(0);
+	for (; r->me.now_ns < 100000ULL * TIMEOUT_NS; r->me.now_ns += TIMEOUT_NS) {
+		if (!minbft_budget_allows_change(r))
+			continue;
+		r->views_ignored++;
+		r->left_ns = r->me.now_ns;
+	}
+	/* 97 at once, and one for each doubling of the wait. */
+	CU_ASSERT_EQUAL(r->views_ignored, 97 + 15);
+	free(r);
+}
+
+static const struct unit_story stories[] = {
+    {"votes only as a member", votes_only_as_a_member},
+    {"view changes slow down", view_changes_slow_down},
+};
+
+UNIT_MAIN("minbft budget", stories)

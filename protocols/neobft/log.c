@@ -140,6 +140,9 @@ probe_look(struct neobft *r, const struct message *m, uint64_t seq)
 	memcpy(&probe, m->header->digest, sizeof(probe));
 	if (m->body_size > 0 || probe.replica != r->me.config.self || probe.nonce != r->nonce)
 		return;
+	/* Any slot of it will do, and replays must not keep it ahead of what is stable. */
+	if (r->probe != 0 && r->probe_rank == r->start.rank && r->probe < seq)
+		return;
 	r->probe = seq;
 	r->probe_rank = r->start.rank;
 }

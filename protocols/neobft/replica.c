@@ -167,7 +167,11 @@ on_status(struct neobft *r, const struct message *m, struct outbox *out)
 static void
 probe_send(const struct neobft *r, struct outbox *out)
 {
+	const struct source *s = &r->sources[neobft_source(r)];
+	const struct tick echo = {.pulses = s->pulses};
 	struct draft draft = {.type = NEOBFT_PROBE,
+	    .view = s->life,
+	    .digest32 = &echo,
 	    .flags = SEND_FREE,
 	    .proof = PROVEN_BY(PROOF_MAC),
 	    .seq = r->nonce};

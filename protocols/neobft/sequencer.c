@@ -67,6 +67,7 @@ struct sequencer {
 	uint64_t probes_given;	 /* figures */
 	uint64_t sent_again;
 	uint64_t nonces[REPLICAS_MAX];
+	uint64_t echoes[REPLICAS_MAX]; /* the pulses that came with each nonce */
 	struct kept list[KEPT_MAX];
 	struct neobft_reports reports;
 	struct slot *slots;
@@ -409,6 +410,20 @@ request_admit(struct sequencer *s, const struct message_header *h, uint64_t now_
 	return true;
 }
 
+/* A replay echoes an older TICK, and does not displace the PROBE that waits. */
+static void
+on_probe(struct sequencer *s, const struct message_header *h)
+{
+	struct tick echo;
+	memcpy(&echo, h->digest, sizeof(echo));
+	uint64_t pulses = h->view == s->life ? echo.pulses : 0;
+	if (set_has(s->probing, h->sender) && pulses < s->echoes[h->sender])
+		return;
+	s->probing |= replica_bit(h->sender);
+	s->nonces[h->sender] = h->seq;
+	s->echoes[h->sender] = pulses;
+}
+
 static void
 on_message(struct sequencer *s, const struct event *event, struct outbox *out)
 {
@@ -416,8 +431,7 @@ on_message(struct sequencer *s, const struct event *event, struct outbox *out)
 	if (h->type == NEOBFT_FETCH) {
 		on_fetch(s, h, out);
 	} else if (h->type == NEOBFT_PROBE) {
-		s->probing |= replica_bit(h->sender);
-		s->nonces[h->sender] = h->seq;
+		on_probe(s, h);
 	} else if (h->type == NEOBFT_PING) {
 		on_ping(s, event, out);
 	} else {

@@ -185,7 +185,45 @@ status_feigns_a_slow_disk(void)
 	});
 }
 
+static bool
+last_has_recovered(struct sim *sim)
+{
+	const struct neobft *r = node_machine(&sim->nodes[6], 0);
+	if (r->silent)
+		sim_fail(sim, "a replayed PROBE keeps a replica from recovering");
+	return true;
+}
+
+static void
+old_probe_displaces_the_new(void)
+{
+	static const struct fault faults[] = {
+	    {.kind = FAULT_AMNESIA, .from = R(6), .start_ns = 50 * MS, .end_ns = 51 * MS},
+	    {.kind = FAULT_AMNESIA, .from = R(6), .start_ns = 200 * MS, .end_ns = 201 * MS},
+	};
+	scenario_tell(&(struct scenario){
+	    .id = "old-probe",
+	    .story = "a former life's PROBE follows each new one",
+	    .mode = "neobft",
+	    .faults = 2,
+	    .faulty = R(0),
+	    .planned = faults,
+	    .planned_count = 2,
+	    .rules =
+		{
+		    {.type = NEOBFT_PROBE, .from = R(6), .times = 1, .like = replay_keep},
+		    {.type = NEOBFT_PROBE,
+			.from = R(6),
+			.at_ns = 200 * MS,
+			.like = replay_after,
+			LOST},
+		    {.at_ns = 900 * MS, .when = last_has_recovered},
+		},
+	});
+}
+
 static const struct unit_story stories[] = {
+    STORY(old_probe_displaces_the_new),
     STORY(status_feigns_a_slow_disk),
     STORY(hung_disk_keeps_no_view),
     STORY(requests_outrun_a_transfer),

@@ -216,9 +216,8 @@ vr_recover_may_enter(const struct vr *r, const struct message *m)
 	uint32_t count = 0;
 	for (uint32_t i = 0; i < r->me.config.replicas_count; i++) {
 		uint64_t view = r->peers[i].answered_view;
-		count += view != 0;
-		if (view > start->view + 1 && RULE(VR_RECOVERS_ALONE))
-			return false;
+		/* An answer from a later view is as if lost: that view may never begin. */
+		count += view != 0 && view <= start->view + 1;
 	}
 	return (count >= r->me.quorum || !RULE(VR_RECOVERS_ALONE)) && is_answer(r, m);
 }

@@ -2,6 +2,67 @@
 /* Viewstamped Replication by itself: the scenarios of vr_scripts.h. */
 #include "tests/protocols/vr/vr_scripts.h"
 
+static bool
+four_has_left(struct sim *sim)
+{
+	return replica(sim, 4)->me.view == 1;
+}
+
+static bool
+four_knows_the_new_life(struct sim *sim)
+{
+	return replica(sim, 4)->lives[3] != 0;
+}
+
+static bool
+four_has_answered(struct sim *sim)
+{
+	return replica(sim, 3)->peers[4].answered_view != 0;
+}
+
+static const char *
+three_has_recovered(struct sim *sim)
+{
+	return replica(sim, 3)->lost ? "replica 3 is still recovering" : NULL;
+}
+
+static const struct scenario lone_answer_scenario = {
+    .id = "VR lone answer",
+    .story = "a replica answers a recovery from a view that nobody else reaches, and dies",
+    .mode = "vr",
+    .faults = 2,
+    .lost = R(4),
+    .rules =
+	{
+	    {.from = R(0),
+		.to = R(2) | R(3) | R(4),
+		.at_ns = 100 * MS,
+		.until = 5,
+		.act = SCENARIO_DROP},
+	    {.from = R(4), .to = R(0) | R(1) | R(2), .after = 1, .act = SCENARIO_DROP},
+	    {.type = VR_START_VIEW_CHANGE, .to = R(0) | R(1) | R(2) | R(3), .act = SCENARIO_DROP},
+	    {.type = VR_START_VIEW_CHANGE,
+		.from = R(3),
+		.to = R(4),
+		.times = 1,
+		.act = SCENARIO_HOLD,
+		.amount = 6},
+	    {.after = 4,
+		.when = four_has_left,
+		.act = SCENARIO_FAULT,
+		.fault = {.kind = FAULT_AMNESIA, .from = R(3), .end_ns = 5 * MS}},
+	    {.after = 5, .when = four_knows_the_new_life},
+	    {.after = 6,
+		.when = four_has_answered,
+		.lasting = true,
+		.act = SCENARIO_FAULT,
+		.fault = {.kind = FAULT_CRASH, .from = R(4), .end_ns = FAULT_NEVER / 2}},
+	    {.type = VR_START_VIEW, .to = R(3), .until = 7, .optional = true, .act = SCENARIO_DROP},
+	},
+    .expect = three_has_recovered,
+};
+
+TELL(lone_answer)
 TELL(older_entry)
 TELL(long_log)
 TELL(cut_log)
@@ -33,6 +94,7 @@ static const struct unit_story stories[] = {
     STORY(stale_reads),
     STORY(former_vote),
     STORY(third_loss),
+    STORY(lone_answer),
     STORY(deposed),
     STORY(lagging),
     STORY(gone),

@@ -146,6 +146,9 @@ sequenced_relay_ns(const struct vr *r)
 	if (r->requests.pool.unordered == 0 || !r->active || !vr_leads(r) || r->apply.moving ||
 	    sequenced_of(r)->life == 0)
 		return TIME_NEVER;
+	/* What comes back to a full log is lost. In NOPaxos it would fill the next view's, too. */
+	if (!vr_log_fits(r, max_u64(r->heard, r->log.last) + 1))
+		return TIME_NEVER;
 	uint64_t oldest_ns = requests_oldest_ns(&r->requests);
 	if (oldest_ns <= sequenced_of(r)->begun_ns || oldest_ns <= sequenced_of(r)->detour_ns ||
 	    oldest_ns == TIME_NEVER)

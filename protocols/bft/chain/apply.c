@@ -150,7 +150,7 @@ apply_on_executed(struct chain *r, const struct executed *e, struct outbox *out)
 }
 
 /*
- * A replica that answered a write must know of it in every later read. Recovery restores the lock,
+ * A replica that voted for a write must know of it in every later read. Recovery restores the lock,
  * but not what a former life executed: the QC that committed it may be of an abandoned branch. All
  * of that is in views below `floor`, and so it precedes any committed block of a later view.
  *

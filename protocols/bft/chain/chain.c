@@ -393,6 +393,10 @@ chain_seek(struct chain *r, struct outbox *out)
 		chain_is_whole(r, b, out);
 	else if (!qc_is_genesis(&r->high.head))
 		sync_want(r, &r->high.head, out);
+	/* The commit rule also reads the filler that a link passes over. */
+	if (b != NULL && r->rules->commit_chain > 2 && b->justify.height > r->committed &&
+	    tree_justified(&r->tree, b) == NULL)
+		sync_want(r, &b->justify, out);
 }
 
 /* ---- our branch ----------------------------------------------------------------------------- */

@@ -237,9 +237,10 @@ pacemaker_enter(struct chain *r, bool failed, struct outbox *out)
 		if (config->stable_leader)
 			watch_begin(&r->watch);
 	}
-	if (has_final_votes(r)) {
-		/* With short timeouts, views could get their QCs for ever and never be final. */
+	/* With short timeouts, blocks could get their QCs for ever and never be committed. */
+	if (has_final_votes(r) || r->starved)
 		failed |= r->given_up >= r->view && r->high.head.view >= r->view;
+	if (has_final_votes(r)) {
 		const struct first *own = &r->firsts[r->view % CHAIN_FIRSTS];
 		if (failed && r->proposed == r->view && own->view == r->view && own->batch_size > 0)
 			r->unserved = r->asked + 1;
@@ -307,7 +308,9 @@ pacemaker_on_commit(struct chain *r)
 {
 	r->lag_ns = r->me.now_ns;
 	/* Liars may let only their own views succeed, and censor in those. */
-	if (is_starved(r))
+	bool starved = is_starved(r);
+	r->starved = starved && !r->me.config.stable_leader;
+	if (starved)
 		return;
 	uint64_t wanted = height_wanted(r);
 	if (wanted > r->wanted) {

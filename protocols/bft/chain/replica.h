@@ -284,6 +284,7 @@ struct chain {
 	uint64_t wanted; /* ... up to this height */
 	struct backoff backoff; /* its progress: commits since the last doubling */
 	uint64_t unserved;	/* 1 + `asked` when an own block with requests last failed */
+	bool starved;		/* leaders rotate, and the last commit left out an old request */
 	uint64_t tick_at_ns;
 	uint64_t tick;
 	uint64_t tick_committed;
@@ -381,14 +382,15 @@ is_suspect(const struct chain *r, uint64_t view)
  * Do the votes of this view go to all, and not just to the next leader? They do if that one may be
  * silent. And three phases may need the QC that a liar collects, who can escape suspicion by a late
  * QC of its own view: so they also do while views fail n or more after the last commit.
- * And replicas may disagree on who is slow, so they do while anybody is.
+ * And replicas may disagree on who is slow, so they do while anybody is. A collector can also fork
+ * away the only block with room, so they do while a request starves.
  */
 static inline bool
 votes_go_to_all(const struct chain *r, uint64_t view)
 {
 	bool stalled = r->tc.head.view >= r->decided.view + r->me.config.replicas_count;
 	return all_count_votes(r) || is_suspect(r, view + 1) || r->laggards.mask != 0 ||
-	       (stalled && r->rules->commit_chain > 2 && !r->me.config.stable_leader);
+	       r->starved || (stalled && r->rules->commit_chain > 2 && !r->me.config.stable_leader);
 }
 
 /* Who can hold up the view once its proposal is out. */

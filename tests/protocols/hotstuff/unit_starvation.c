@@ -372,7 +372,121 @@ quick_batches_do_not_starve_a_slow_one(void)
 	CU_ASSERT_FALSE(report.failed);
 }
 
+enum {
+	PROPOSALS = 1 << (HOTSTUFF_PROPOSAL - MESSAGE_PROTOCOL),
+	VOTES = 1 << (HOTSTUFF_VOTE - MESSAGE_PROTOCOL),
+	TIMEOUTS = 1 << (HOTSTUFF_TIMEOUT - MESSAGE_PROTOCOL),
+	CERTIFICATES = 1 << (HOTSTUFF_CERTIFICATE - MESSAGE_PROTOCOL),
+};
+
+static void
+tell_once(const struct scenario *s)
+{
+	struct sim_report report;
+	leaders_stay = false;
+	scenario_run(s, 1, getenv("OSKR_SCENARIO") != NULL ? stdout : NULL, &report);
+	CU_ASSERT_FALSE(report.failed);
+	if (report.failed)
+		printf("\n    %s\n", report.violation);
+}
+
+static bool
+victim_is_served(struct sim *sim)
+{
+	if (sim->oracle.slots[sim->options.clients - 1].count < 4)
+		sim_fail(sim, "service: the liar censors a client");
+	return true;
+}
+
+/* Only replica 3 has room for a batch. The liar ignores that block's votes, and proposes by a TC.
+ */
+static void
+liar_forks_away_the_only_batch(void)
+{
+	for (uint64_t at_ns = 30 * MS; at_ns < 54 * MS; at_ns += 6 * MS) {
+		struct fault faults[] = {
+		    {.kind = FAULT_SLOW, .from = REPLICAS, .to = REPLICAS - 1, .amount = 3 * MS},
+		    {.kind = FAULT_CENSOR, .from = R(0), .to = C(1), .amount = 1000},
+		    {.kind = FAULT_SILENT,
+			.from = R(0),
+			.to = REPLICAS - 1,
+			.amount = 1000,
+			.type = HOTSTUFF_TIMEOUT},
+		    {.kind = FAULT_UNHEARD,
+			.start_ns = at_ns,
+			.from = REPLICAS - 1,
+			.to = R(0),
+			.amount = VOTES | CERTIFICATES},
+		    {.kind = FAULT_UNHEARD,
+			.start_ns = at_ns,
+			.from = R(3),
+			.to = R(0),
+			.amount = PROPOSALS | TIMEOUTS},
+		};
+		enum { COUNT = sizeof(faults) / sizeof(faults[0]) };
+		for (uint32_t i = 0; i < COUNT; i++)
+			faults[i].end_ns = 1000 * MS;
+		tell_once(&(struct scenario){.mode = "hotstuff",
+		    .clients = 4,
+		    .batch = 1,
+		    .window = 2,
+		    .retry_ns = 20 * MS,
+		    .views_max = 150,
+		    .faulty = R(0),
+		    .settings = {.view_timeout_ns = 10 * MS, .checkpoint_interval = 2},
+		    .planned = faults,
+		    .planned_count = COUNT,
+		    .rules = {{.at_ns = 990 * MS, .when = victim_is_served}}});
+	}
+}
+
+static bool
+laggard_has_executed(struct sim *sim)
+{
+	if (machine(sim, 0, 0)->executed == 0)
+		sim_fail(sim, "catch-up: the laggard waits for the next request");
+	return true;
+}
+
+/* Failed views pile up, and fillers commit them. Replica 0 then gets only the last filler. */
+static void
+laggard_asks_again_for_a_filler(void)
+{
+	enum { NODES = 0x7ff };
+	static const struct fault faults[] = {
+	    {.kind = FAULT_PARTITION, .end_ns = 20 * MS, .from = R(0), .to = NODES - 1},
+	    {.kind = FAULT_UNHEARD,
+		.end_ns = 15 * MS,
+		.from = R(3) | R(9),
+		.to = NODES,
+		.amount = PROPOSALS},
+	    {.kind = FAULT_UNHEARD,
+		.end_ns = 13 * MS / 2,
+		.from = R(6),
+		.to = NODES,
+		.amount = PROPOSALS},
+	    {.kind = FAULT_QUIET, .start_ns = MS, .end_ns = 100 * MS, .from = R(10)},
+	};
+	tell_once(&(struct scenario){.mode = "hotstuff",
+	    .faults = 3,
+	    .clients = 1,
+	    .operations = 200,
+	    .retry_ns = 2 * MS,
+	    .horizon_ns = 100 * MS,
+	    .views_max = 150,
+	    .settings = {.view_timeout_ns = MS, .checkpoint_interval = 128},
+	    .planned = faults,
+	    .planned_count = sizeof(faults) / sizeof(faults[0]),
+	    .rules = {
+		{.type = CHAIN_BLOCK, .to = R(0), .nth = 2, .until = 2, .act = SCENARIO_DROP},
+		{.at_ns = 40 * MS},
+		{.at_ns = 90 * MS, .when = laggard_has_executed},
+	    }});
+}
+
 static const struct unit_story stories[] = {
+    STORY(liar_forks_away_the_only_batch),
+    STORY(laggard_asks_again_for_a_filler),
     STORY(quick_batches_do_not_starve_a_slow_one),
     STORY(help_for_a_liar_leaves_room_for_cuts),
     STORY(help_for_a_liar_leaves_room),

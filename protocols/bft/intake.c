@@ -31,7 +31,8 @@ intake_screen(
 	struct batch_cursor cursor = batch_cursor(batch, size);
 	struct message request;
 	while (batch_next(&cursor, &q->me->scope, &request)) {
-		if (!has_time && (request.header->view & REQUEST_TIMED) != 0)
+		if (request.header->proof != q->me->config.request_proof ||
+		    (!has_time && (request.header->view & REQUEST_TIMED) != 0))
 			return false;
 		claims_add_message(
 		    claims, &request, KEY_CLIENT + request.header->sender, q->me->config.self);

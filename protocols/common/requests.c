@@ -61,20 +61,24 @@ requests_init(struct requests *q, const struct member *me, void *memory)
 
 /* ---- requests ------------------------------------------------------------------ */
 
-/* A vector, or the signature to which a client falls back. */
+/*
+ * A vector, or the signature to which a client falls back. A `logged` request is not verified, and
+ * may date from before a restart with --request-auth sign.
+ */
 static inline bool
-proof_fits(const struct protocol_config *config, uint8_t proof)
+proof_fits(const struct protocol_config *config, uint8_t proof, bool logged)
 {
 	return proof == config->request_proof ||
-	       (proof == PROOF_SIGNATURE && config->request_proof == PROOF_VECTOR);
+	       (proof == PROOF_SIGNATURE && config->request_proof == PROOF_VECTOR) ||
+	       (logged && proof == PROOF_VECTOR && config->request_proof == PROOF_SIGNATURE);
 }
 
 static inline bool
-request_fits(const struct requests *q, const struct message_header *h)
+request_fits(const struct requests *q, const struct message_header *h, bool logged)
 {
 	const struct protocol_config *config = &q->me->config;
-	return proof_fits(config, h->proof) && h->size <= config->request_size_max && h->seq != 0 &&
-	       requests_has_client(q, h->sender);
+	return proof_fits(config, h->proof, logged) && h->size <= config->request_size_max &&
+	       h->seq != 0 && requests_has_client(q, h->sender);
 }
 
 enum verdict
@@ -82,7 +86,7 @@ requests_screen(const struct requests *q, const struct message *m, struct claims
 {
 	const struct protocol_config *config = &q->me->config;
 	const struct message_header *h = m->header;
-	if (!request_fits(q, h))
+	if (!request_fits(q, h, false))
 		return VERDICT_DROP;
 	const struct client_state *c = requests_client(q, h->sender);
 	if (h->seq < c->executed)
@@ -136,17 +140,38 @@ request_relay(struct requests *q, uint32_t cell, replica_set orderer, struct out
 	outbox_relay(out, outbox_send(out, orderer), pool_request(&q->pool, cell));
 }
 
+static void
+message_relay(const struct message *m, replica_set to, struct outbox *out)
+{
+	struct send *send = outbox_send(out, to);
+	outbox_grow(out, send, m->header->size);
+	cell_store_message(NULL, send->header, m);
+	send->flags = SEND_SEALED;
+}
+
 /*
  * The first relay may be lost, or have gone to a former leader. The pause keeps a request from
- * bouncing between two replicas that take each other for the leader.
+ * bouncing between two replicas that take each other for the leader. After a timeout the retry
+ * itself is relayed, because the leader's MAC may be damaged in the copy that is kept.
  */
 static void
-request_repeated(struct requests *q, uint32_t cell, replica_set orderer, struct outbox *out)
+request_repeated(
+    struct requests *q, const struct message *m, replica_set orderer, struct outbox *out)
 {
-	const struct pool_cell *c = &q->pool.cells[cell];
+	uint32_t cell = requests_client(q, m->header->sender)->cell - 1;
+	struct pool_cell *c = &q->pool.cells[cell];
+	const struct message_header *kept = pool_request(&q->pool, cell);
 	uint64_t pause_ns = q->me->config.view_timeout_ns / REQUESTS_RELAY_PART;
 	q->repeated = true;
-	if (q->reminds && pool_is_free(&q->pool, cell) && q->me->now_ns - c->relayed_ns >= pause_ns)
+	if (!q->reminds || !pool_is_free(&q->pool, cell) ||
+	    q->me->now_ns - c->relayed_ns < pause_ns || orderer == 0 ||
+	    set_has(orderer, q->me->config.self))
+		return;
+	c->relayed_ns = q->me->now_ns;
+	if (kept->proof == PROOF_VECTOR && kept->seq == m->header->seq &&
+	    q->me->now_ns - c->arrived_ns > q->me->config.view_timeout_ns)
+		message_relay(m, orderer, out);
+	else
 		request_relay(q, cell, orderer, out);
 }
 
@@ -211,10 +236,7 @@ overflow_relay(struct requests *q, const struct message *m, replica_set orderer,
 	    q->me->now_ns - q->overflow_ns < timeout_ns / REQUESTS_RELAY_PART)
 		return;
 	q->overflow_ns = q->me->now_ns;
-	struct send *send = outbox_send(out, to);
-	outbox_grow(out, send, m->header->size);
-	cell_store_message(NULL, send->header, m);
-	send->flags = SEND_SEALED;
+	message_relay(m, to, out);
 }
 
 static void
@@ -326,7 +348,7 @@ requests_take(struct requests *q, const struct message *m, replica_set orderer, 
 	}
 	const struct message_header *pending = requests_pending(q, h->sender);
 	if (pending != NULL && !supersedes(h, pending)) {
-		request_repeated(q, c->cell - 1, orderer, out);
+		request_repeated(q, m, orderer, out);
 		/* Nor did a full queue, or a state on its way, let the cache be asked for good. */
 		if (pending->seq == h->seq && q->pool.cells[c->cell - 1].doubtful)
 			replies_recall(h->sender, h->seq, out);
@@ -589,7 +611,7 @@ requests_screen_batch(
 	while (!batch_cursor_done(&cursor)) {
 		struct message request;
 		if (count++ == count_max || !batch_next(&cursor, &q->me->scope, &request) ||
-		    !request_fits(q, request.header))
+		    !request_fits(q, request.header, claims == NULL))
 			return VERDICT_DROP;
 		requests_prefetch(q, request.header->sender);
 		if (claims == NULL)

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "engine/api/batch.h"
+#include "protocols/bft/intake.h"
 #include "protocols/bft/read_queue.h"
 #include "protocols/bft/signing.h"
 #include "protocols/common/member.h"
@@ -290,7 +291,26 @@ a_client_has_one_place_among_the_waiting_reads(void)
 	rig_close();
 }
 
+static void
+only_logged_macs_outlast_a_change_to_signatures(void)
+{
+	rig_open();
+	const struct message_header *request = request_of(CLIENT, 1, PROOF_VECTOR).header;
+	const struct message batch = {.header = request,
+	    .body = (const uint8_t *)request,
+	    .body_size = batch_padded(request->size)};
+	const struct requests *q = &rig.requests;
+	rig.me.config.request_proof = PROOF_SIGNATURE;
+	CU_ASSERT_EQUAL(requests_screen_batch(q, batch.body, batch.body_size, NULL), VERDICT_STEP);
+	CU_ASSERT_EQUAL(
+	    requests_screen_batch(q, batch.body, batch.body_size, &rig.claims), VERDICT_DROP);
+	CU_ASSERT_FALSE(intake_screen(q, &batch, 0, &rig.claims));
+	rig_close();
+}
+
 static const struct unit_story stories[] = {
+    {"only logged MACs outlast a change to signatures",
+	only_logged_macs_outlast_a_change_to_signatures},
     {"a client that must sign is still complained of",
 	a_client_that_must_sign_is_still_complained_of},
     {"a long queue is no sign of bad macs", a_long_queue_is_no_sign_of_bad_macs},

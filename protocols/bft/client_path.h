@@ -82,12 +82,16 @@ struct client {
 	void *path;	 /* of struct client_path: its own memory, zeroed, aligned to 64 */
 };
 
-/* Faulty replicas may withhold replies while a correct one lags. See read_queue.h for safety. */
+/*
+ * Faulty replicas may withhold replies while a correct one lags, so f + 1 suffice for an ordered
+ * request while retries are needed. See read_queue.h for safety.
+ */
 static inline struct threshold
 threshold_of(const struct client *c, uint32_t index)
 {
 	struct threshold needed = c->needed;
-	if (c->ops.config.reads && c->ops.list[index].tries > 0 && !c->slots[index].reading)
+	bool late = c->ops.list[index].tries > 0 || c->ops.doublings > 0;
+	if (c->ops.config.reads && late && !c->slots[index].reading)
 		needed.finals = quorum_weak(c->ops.config.faults);
 	return needed;
 }

@@ -214,9 +214,9 @@ execute_on_executed(struct pbft *r, const struct executed *e, struct outbox *out
 
 /*
  * "executed immediately in the tentative state"; answered only when that is
- * committed. A client whose write got q answers goes on to read, and one of any q
- * that answer is correct and told it. So who has undone what it told answers no
- * reads until it is there again, nor does who lost its memory of it.
+ * committed. Of any q that answer, a correct one has voted for the last write
+ * (bft/read_queue.h). So a replica answers no reads while it lacks its former
+ * votes, or has undone what it told clients.
  */
 bool
 execute_may_read(const struct pbft *r)

@@ -183,7 +183,7 @@ struct sim_script {
 
 /* Which sizes a seed draws. Schedules that were recorded when there were others replay with those.
  */
-enum sim_draws { DRAWS_NOW, DRAWS_FIRST };
+enum sim_draws { DRAWS_NOW, DRAWS_FIRST, DRAWS_SECOND };
 
 struct sim_config {
 	struct sim_protocol protocol;

@@ -36,7 +36,7 @@ enum {
 	LINE_SIZE = 2048,
 	SHRINK_RUNS = 1000,
 	OPERATIONS_FIRST = 300,
-	DRAWS_VERSION = 2,
+	DRAWS_VERSION = 3,
 	FAULTLESS_RUNS = 10, /* so many without a fault are no accident */
 	EXIT_USAGE = 2,
 };
@@ -286,11 +286,11 @@ draws_parse(struct command *c, const char *text)
 	uint64_t number;
 	if (!number_parse("draws", text, &number))
 		return false;
-	if (number != 1 && number != DRAWS_VERSION) {
-		fprintf(stderr, "oskr-sim: --draws is 1 or %d\n", DRAWS_VERSION);
+	if (number == 0 || number > DRAWS_VERSION) {
+		fprintf(stderr, "oskr-sim: --draws is 1 to %d\n", DRAWS_VERSION);
 		return false;
 	}
-	c->config.draws = number == 1 ? DRAWS_FIRST : DRAWS_NOW;
+	c->config.draws = number == DRAWS_VERSION ? DRAWS_NOW : (enum sim_draws)number;
 	return true;
 }
 
@@ -640,7 +640,7 @@ record_save(const struct command *c, uint64_t seed, const struct schedule *sched
 		return;
 	}
 	fprintf(file, "# oskr-sim --replay reads this.\narguments%s%s --seed %" PRIu64 "\n",
-	    c->text, strstr(c->text, " --draws ") == NULL ? " --draws 2" : "", seed);
+	    c->text, strstr(c->text, " --draws ") == NULL ? " --draws 3" : "", seed);
 	schedule_write(schedule, file);
 	fclose(file);
 }

@@ -276,8 +276,10 @@ node_archive_config(struct sim_node *node, char *error)
 	archive.create = create;
 	archive.journal_size = plan_journal_size(p, sim->config->protocol.protocol);
 	archive.block_size = sim_block_size(sim, archive.message_size_max + PLAN_RECORD_HEAD);
-	archive.blocks_count =
-	    sim->around.journal_roomy || is_lossless(sim) ? PLAN_BLOCKS : DISK_BLOCKS;
+	/* Persistent liars keep the disk's queue full, which must leave buffers for a step. */
+	bool obstructed = sim->config->search && sim->liars != 0 && sim->config->draws == DRAWS_NOW;
+	bool roomy = sim->around.journal_roomy || obstructed || is_lossless(sim);
+	archive.blocks_count = roomy ? PLAN_BLOCKS : DISK_BLOCKS;
 	plan_feeds(&archive, sim->config->protocol.protocol, node->pillars_count);
 	/* In a fifth of the runs not before the journal is full. */
 	uint64_t late = sim_draw(sim, STREAM_DISK + 2, 0) % 5;

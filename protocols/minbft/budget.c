@@ -62,6 +62,14 @@ minbft_budget_is_overdrawn(const struct minbft *r, uint32_t who)
 	       s->base.slot + r->interval < r->checkpoints.stable;
 }
 
+bool
+minbft_budget_bars(const struct minbft *r, uint32_t who)
+{
+	return minbft_budget_is_overdrawn(r, who) && minbft_active(r) &&
+	       who != minbft_primary(r, r->said.view) &&
+	       !set_has(minbft_log_members(r, r->said.view), who);
+}
+
 /* The others' timeouts do not grow while checkpoints cover them, so this replica skips views. */
 bool
 minbft_budget_allows_change(const struct minbft *r)
@@ -76,9 +84,7 @@ minbft_budget_allows_change(const struct minbft *r)
 bool
 minbft_budget_allows(const struct minbft *r, uint64_t seq)
 {
-	uint16_t self = r->me.config.self;
-	if (minbft_budget_is_overdrawn(r, self) && !minbft_leads(r) &&
-	    !set_has(minbft_log_members(r, r->said.view), self))
+	if (minbft_budget_bars(r, r->me.config.self))
 		return false;
 	return seq <= r->committed + 1 ||
 	       spent(r) + r->checkpoints.stable <= r->committed + r->interval + SLACK;

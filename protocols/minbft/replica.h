@@ -358,6 +358,8 @@ bool minbft_budget_is_freed(const struct minbft *r, const struct track *own);
 bool minbft_budget_allows(const struct minbft *r, uint64_t seq);
 /* Have checkpoints ignored so many of its values that it votes only as a member of a NEW-VIEW? */
 bool minbft_budget_is_overdrawn(const struct minbft *r, uint32_t who);
+/* Does that keep it from voting in the present view? */
+bool minbft_budget_bars(const struct minbft *r, uint32_t who);
 /* May this replica spend one on a VIEW-CHANGE now? */
 bool minbft_budget_allows_change(const struct minbft *r);
 /* Should the primary fill the log up to the next checkpoint with empty batches? */

@@ -53,6 +53,8 @@ view_judge(struct minbft *r)
 			heard |= replica_bit(i);
 		if (minbft_is_recent(r, p->linked_ns))
 			linked |= replica_bit(i);
+		if (minbft_budget_bars(r, i))
+			linked &= ~replica_bit(i);
 		if (usable)
 			timely |= replica_bit(i);
 		if (set_has(r->heartbeat.alive | r->heartbeat.late, i) &&

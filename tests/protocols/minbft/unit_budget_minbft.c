@@ -40,6 +40,18 @@ votes_only_as_a_member(void)
 }
 
 static void
+checkpoints_cover_the_members_of_earlier_views(void)
+{
+	struct minbft *r = ignored_open(1U | 1U << SELF);
+	minbft_log_begin(r, &(struct start){.view = VIEW + 1, .from = VIEW});
+	struct track tracks[] = {{.change = VIEW}, {0}, {.change = VIEW - 1}};
+	CU_ASSERT_FALSE(minbft_log_covers_members(r, VIEW + 1, tracks));
+	tracks[SELF].change = VIEW;
+	CU_ASSERT_TRUE(minbft_log_covers_members(r, VIEW + 1, tracks));
+	free(r);
+}
+
+static void
 view_changes_slow_down(void)
 {
 	struct minbft *r = ignored_open(0);
@@ -56,6 +68,7 @@ view_changes_slow_down(void)
 
 static const struct unit_story stories[] = {
     {"votes only as a member", votes_only_as_a_member},
+    {"checkpoints cover earlier members", checkpoints_cover_the_members_of_earlier_views},
     {"view changes slow down", view_changes_slow_down},
 };
 

@@ -151,8 +151,10 @@ message_relay(const struct message *m, replica_set to, struct outbox *out)
 
 /*
  * The first relay may be lost, or have gone to a former leader. The pause keeps a request from
- * bouncing between two replicas that take each other for the leader. After a timeout the retry
- * itself is relayed, because the leader's MAC may be damaged in the copy that is kept.
+ * bouncing between two replicas that take each other for the leader.
+ *
+ * The copy that is kept may have damaged MACs for others. So after a while the retry itself is
+ * relayed: to the leader, or to all where there is none to remind.
  */
 static void
 request_repeated(
@@ -161,15 +163,24 @@ request_repeated(
 	uint32_t cell = requests_client(q, m->header->sender)->cell - 1;
 	struct pool_cell *c = &q->pool.cells[cell];
 	const struct message_header *kept = pool_request(&q->pool, cell);
-	uint64_t pause_ns = q->me->config.view_timeout_ns / REQUESTS_RELAY_PART;
+	uint64_t now_ns = q->me->now_ns;
+	uint64_t timeout_ns = q->me->config.view_timeout_ns;
+	bool fragile = kept->proof == PROOF_VECTOR && kept->seq == m->header->seq;
 	q->repeated = true;
-	if (!q->reminds || !pool_is_free(&q->pool, cell) ||
-	    q->me->now_ns - c->relayed_ns < pause_ns || orderer == 0 ||
-	    set_has(orderer, q->me->config.self))
+	if (!q->reminds || orderer == 0) {
+		if (fragile && q->me->config.byzantine && member_others(q->me) != 0 &&
+		    now_ns - c->arrived_ns > 2 * timeout_ns &&
+		    now_ns - q->retry_ns >= timeout_ns / 2) {
+			c->relayed_ns = q->retry_ns = now_ns;
+			message_relay(m, member_others(q->me), out);
+		}
 		return;
-	c->relayed_ns = q->me->now_ns;
-	if (kept->proof == PROOF_VECTOR && kept->seq == m->header->seq &&
-	    q->me->now_ns - c->arrived_ns > q->me->config.view_timeout_ns)
+	}
+	if (set_has(orderer, q->me->config.self) || !pool_is_free(&q->pool, cell) ||
+	    now_ns - c->relayed_ns < timeout_ns / REQUESTS_RELAY_PART)
+		return;
+	c->relayed_ns = now_ns;
+	if (fragile && now_ns - c->arrived_ns > timeout_ns)
 		message_relay(m, orderer, out);
 	else
 		request_relay(q, cell, orderer, out);

@@ -72,6 +72,7 @@ struct requests {
 	uint64_t written_ns;   /* when the last batch with requests was written; 0: none was */
 	uint64_t overflow_ns;  /* when a request was last relayed without a cell */
 	uint64_t spread_ns;    /* when requests_spread() last relayed one */
+	uint64_t retry_ns;     /* when a retry was last relayed to all */
 	uint64_t executed_seq; /* of the last batch of replies_send(); 0: not told */
 	uint64_t batch_mark;
 	/* A restart forgets who has to sign. Until this time, any client may. */

@@ -27,3 +27,5 @@ foreach mode : get_option('b_sanitize') == 'none' ? ['hotstuff', 'simplex', 'min
     args: ['-m', mode, '--lanes', '-f', '1', '--disk', '--timed', '--seeds', '10', '--quiet'],
     suite: ['sim', 'simulated', 'long'], timeout: 900, env: untouched)
 endforeach
+test('relays', executable('unit_relays', 'unit_relays.c', kwargs: sim_build),
+  suite: ['unit', 'simulated'], timeout: 300, env: untouched)

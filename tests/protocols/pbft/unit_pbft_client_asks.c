@@ -345,7 +345,7 @@ f_plus_one_make_us_sign(void)
 	CU_ASSERT_EQUAL(must_sign(5), DROPPED);
 	wait_for_send();
 	expect_sent(everybody(), MESSAGE_REQUEST, BFT_WHOLE, PROOF_SIGNATURE);
-	for (uint16_t from = 0; from < 5; from++)
+	for (uint16_t from = 0; from < 3; from++)
 		body(from, "x");
 	expect_result("x");
 	submit_read();
@@ -367,7 +367,7 @@ vector_is_answered(void)
 	for (uint32_t i = 0; i < 2; i++)
 		wait_for_send();
 	expect_sent(everybody(), MESSAGE_REQUEST, BFT_WHOLE, PROOF_VECTOR);
-	for (uint16_t from = 0; from < 3; from++)
+	for (uint16_t from = 0; from < 2; from++)
 		body(from, "x");
 	expect_result("x");
 }

@@ -10,12 +10,14 @@
 enum {
 	SLACK = 64, /* values, beyond what normal operation needs */
 	/* Failed views, which cost up to three values each. */
-	VIEWS_HURRIED = 8, /* from here on the primary hurries to a checkpoint */
-	VIEWS_FREE = 32,   /* from here on the timeout doubles with every second view */
-	VIEWS_FUTILE = 96, /* from here on that of a view without a primary doubles, too */
+	VIEWS_HURRIED = 8,    /* from here on the primary hurries to a checkpoint */
+	VIEWS_FREE = 32,      /* from here on the timeout doubles with every second view */
+	VIEWS_FUTILE = 96,    /* from here on that of a view without a primary doubles, too */
+	VIEWS_FOLLOWED = 104, /* from here on it pauses between VIEW-CHANGEs */
+	PAUSE_MARGIN = 3,     /* doublings by which views outlast such a pause */
 	DOUBLINGS_MAX = 40,
 };
-static_assert(3 * (VIEWS_FUTILE + DOUBLINGS_MAX) + 2 * SLACK < MINBFT_SPARE, "views have room");
+static_assert(3 * (VIEWS_FOLLOWED + DOUBLINGS_MAX) + 2 * SLACK < MINBFT_SPARE, "views have room");
 
 /* (3 + f)K while unheard or ignored, K for undecided batches, and 2K to reach a checkpoint. */
 uint64_t
@@ -70,15 +72,62 @@ minbft_budget_bars(const struct minbft *r, uint32_t who)
 	       !set_has(minbft_log_members(r, r->said.view), who);
 }
 
-/* The others' timeouts do not grow while checkpoints cover them, so this replica skips views. */
+/* A replica's VIEW-CHANGEs that no checkpoint covers, although one of this view could. */
+static uint32_t
+changes_count(const struct minbft *r, uint32_t who)
+{
+	const struct stream *s = &r->streams[who];
+	uint32_t count = 0;
+	for (uint64_t c = s->base.counter + 1; c <= s->at.counter; c++) {
+		const struct entry *e = minbft_stream_find(r, who, c);
+		count += e != NULL && e->said.header.type == MINBFT_VIEW_CHANGE &&
+			 e->said.header.view <= r->said.change;
+	}
+	return count;
+}
+
+/*
+ * A replica follows f + 1 others without a timer. Their timeouts need not grow, if checkpoints
+ * cover them or they take turns. So in the end it skips views for so many doublings of the timeout.
+ */
+static uint32_t
+pause_doublings(const struct minbft *r, uint32_t who)
+{
+	uint32_t count = RULE(MINBFT_VIEWS_UNBUDGETED) ? changes_count(r, who) : 0;
+	return count > VIEWS_FOLLOWED ? min_u32(count - VIEWS_FOLLOWED, DOUBLINGS_MAX) : 0;
+}
+
 bool
 minbft_budget_allows_change(const struct minbft *r)
 {
-	uint32_t count = r->views_failed + r->views_ignored;
-	if (r->views_ignored < VIEWS_HURRIED || count <= VIEWS_FUTILE)
-		return true;
-	uint32_t doublings = min_u32(count - VIEWS_FUTILE, DOUBLINGS_MAX);
-	return r->me.now_ns - r->left_ns >= timer_doubled(r->me.config.view_timeout_ns, doublings);
+	uint32_t doublings = pause_doublings(r, r->me.config.self);
+	return doublings == 0 || r->me.now_ns - r->left_ns >= minbft_budget_wait_ns(r, doublings);
+}
+
+/* Views grow until they outlast each peer's pause. They do so slowly, as a liar can feign one. */
+void
+minbft_budget_on_change(struct minbft *r)
+{
+	r->patience = 0;
+	for (replica_set left = member_others(&r->me); left != 0; left &= left - 1) {
+		struct peer *p = &r->peers[set_first(left)];
+		uint32_t pause = pause_doublings(r, set_first(left));
+		p->patience = pause != 0 ? min_u32(p->patience + 1, pause + PAUSE_MARGIN) : 0;
+		r->patience = max_u32(r->patience, p->patience);
+	}
+	r->left_ns = r->me.now_ns;
+	if (r->strained_ns == 0 || changes_count(r, r->me.config.self) <= VIEWS_FREE)
+		r->strained_ns = r->me.now_ns;
+}
+
+/* Views that were futile, or that others ended, were counted without being waited for. */
+uint64_t
+minbft_budget_wait_ns(const struct minbft *r, uint32_t doublings)
+{
+	uint64_t plain_ns = r->me.config.view_timeout_ns;
+	uint64_t most_ns = max_u64(r->left_ns - r->strained_ns,
+	    timer_doubled(plain_ns, max_u32(r->patience, BACKOFF_DOUBLINGS_MAX)));
+	return min_u64(timer_doubled(plain_ns, doublings), most_ns);
 }
 
 bool
@@ -124,6 +173,6 @@ minbft_budget_doublings(const struct minbft *r)
 	bool prompt = r->futile || mended;
 	uint32_t allowed = prompt ? VIEWS_FUTILE : VIEWS_FREE;
 	uint32_t excess = r->views_failed > allowed ? r->views_failed - allowed : 0;
-	uint32_t doublings = prompt ? excess : excess / 2;
+	uint32_t doublings = max_u32(r->patience, prompt ? excess : excess / 2);
 	return doublings < DOUBLINGS_MAX ? doublings : DOUBLINGS_MAX;
 }

@@ -181,6 +181,7 @@ struct peer {
 	uint64_t linked_ns; /* when it last heard this replica, voted, and had not left our view */
 	uint64_t acknowledged; /* it has read this replica's messages up to here */
 	bool clock_agrees;     /* with this host's, by its last STATUS or one of the same tick */
+	uint32_t patience;     /* doublings of the view timeout, while it has to skip views */
 	uint64_t agreed_tick;  /* the last tick in which a STATUS agreed */
 	uint64_t probes_ns[2]; /* awake_ns when its last empty and large probe came */
 	struct question_share shares[2]; /* [1]: of STATUSes whose time is ahead of this host's */
@@ -226,14 +227,15 @@ struct minbft {
 	uint64_t floor; /* the view in which the stable checkpoint's slot was proposed */
 	struct start starts[MINBFT_STARTS];
 	struct start floor_start;
-	bool rejudge;		/* something was read that an unsure NEW-VIEW may rest on */
-	uint32_t views_failed;	/* own VIEW-CHANGEs for views above `floor` */
-	uint32_t views_ignored; /* those for other views that no checkpoint covers */
+	bool rejudge;	       /* something was read that an unsure NEW-VIEW may rest on */
+	uint32_t views_failed; /* own VIEW-CHANGEs for views above `floor` */
+	uint32_t patience;     /* the highest of the peers' */
 
 	/* Timers. */
 	uint64_t asked; /* the view that this replica asks for; at most said.change: none */
 	uint64_t progress_ns;
 	uint64_t left_ns;      /* when this replica said its last VIEW-CHANGE */
+	uint64_t strained_ns;  /* when it said the last one that did not lengthen its waits */
 	uint64_t full_ns;      /* when f + 1 had left for said.change; 0: not yet */
 	replica_set premature; /* those of them whose logs have a batch from the future */
 	bool futile;	       /* the view has visibly failed, so more time does not help */
@@ -362,6 +364,10 @@ bool minbft_budget_is_overdrawn(const struct minbft *r, uint32_t who);
 bool minbft_budget_bars(const struct minbft *r, uint32_t who);
 /* May this replica spend one on a VIEW-CHANGE now? */
 bool minbft_budget_allows_change(const struct minbft *r);
+/* Call before saying one. */
+void minbft_budget_on_change(struct minbft *r);
+/* The doubled view timeout, but no more than the failed views have taken. */
+uint64_t minbft_budget_wait_ns(const struct minbft *r, uint32_t doublings);
 /* Should the primary fill the log up to the next checkpoint with empty batches? */
 bool minbft_budget_is_low(const struct minbft *r);
 /* May it ask for a view although no quorum is heard? */

@@ -250,14 +250,11 @@ start_read(struct entry *e)
 	memcpy(e->start.digest32, h->digest, sizeof(e->start.digest32));
 }
 
-/* Counts a message of the own stream if it is a VIEW-CHANGE. */
-static void
-change_count(struct minbft *r, const struct entry *e)
+/* Is this message of the own stream one of r->views_failed? */
+static bool
+is_failure(const struct minbft *r, const struct entry *e)
 {
-	if (e->said.header.type != MINBFT_VIEW_CHANGE)
-		return;
-	r->views_failed += e->said.header.view > r->floor;
-	r->views_ignored += e->said.header.view <= r->floor;
+	return e->said.header.type == MINBFT_VIEW_CHANGE && e->said.header.view > r->floor;
 }
 
 /* The next message of a replica that can be read, or NULL. */
@@ -317,8 +314,7 @@ stream_advance(struct minbft *r, uint32_t who)
 	if (e->said.header.type == MINBFT_NEW_VIEW)
 		start_read(e);
 	r->rejudge |= e->verdict == START_UNSURE || e->said.header.type == MINBFT_VIEW_CHANGE;
-	if (who == r->me.config.self)
-		change_count(r, e);
+	r->views_failed += who == r->me.config.self && is_failure(r, e);
 	return true;
 }
 
@@ -465,9 +461,8 @@ minbft_stream_cover(struct minbft *r, const struct track *tracks)
 	}
 	const struct stream *own = &r->streams[r->me.config.self];
 	r->views_failed = 0;
-	r->views_ignored = 0;
 	for (uint64_t c = own->base.counter + 1; c <= own->at.counter; c++)
-		change_count(r, place_of(r, r->me.config.self, c));
+		r->views_failed += is_failure(r, place_of(r, r->me.config.self, c));
 	r->rejudge = true;
 	/* Others have read what this replica does not know of: as in said_store(). */
 	r->silent |= r->streams[r->me.config.self].at.counter > r->said.counter && !r->remembering;

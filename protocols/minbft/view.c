@@ -16,8 +16,7 @@ timeout_ns(const struct minbft *r)
 {
 	uint32_t least = r->views_failed != 0 ? minbft_budget_doublings(r) : 0;
 	return max_u64(churn_timeout_ns(&r->churn, &r->me),
-	    timer_doubled(r->me.config.view_timeout_ns,
-		max_u32(least, r->futile ? 0 : r->backoff.doublings)));
+	    minbft_budget_wait_ns(r, max_u32(least, r->futile ? 0 : r->backoff.doublings)));
 }
 
 /* Was the primary's next batch refused for its time? It cannot be retracted. */
@@ -204,7 +203,7 @@ view_leave(struct minbft *r, struct outbox *out)
 	    out, "leaves view %lu for %lu, executed %lu", r->said.view, wanted, r->executed);
 	r->said.change = wanted;
 	view_judge(r);
-	r->left_ns = r->me.now_ns;
+	minbft_budget_on_change(r);
 	r->full_ns = 0;
 	r->premature = 0;
 	r->figures.view_changes++;

@@ -16,7 +16,8 @@ test('minbft_faults',
   suite: ['unit', 'simulated'], timeout: 900, env: untouched)
 
 # A compaction directly after a restart, twice; a lying primary with the timeout of a long outage.
-foreach name : ['batch_forgotten', 'view_forgotten', 'liar_after_outage', 'counters_drained']
+foreach name : ['batch_forgotten', 'view_forgotten', 'liar_after_outage', 'counters_drained',
+  'follower', 'liar_after_futile_views']
   test('minbft_' + name, sim_here, args: ['--replay', files(name + '.schedule')],
     suite: ['sim', 'simulated'], timeout: 300, env: untouched)
 endforeach

@@ -15,6 +15,7 @@ ignored_open(uint64_t members)
 	check(r != NULL);
 	r->me.config = (struct protocol_config){
 	    .replicas_count = 3, .faults = 1, .self = SELF, .view_timeout_ns = TIMEOUT_NS};
+	r->me.everybody = set_below(3);
 	r->interval = INTERVAL;
 	r->checkpoints.stable = r->committed = STABLE;
 	r->said = (struct track){.counter = STABLE, .view = VIEW, .slot = STABLE, .change = VIEW};
@@ -51,24 +52,56 @@ checkpoints_cover_the_members_of_earlier_views(void)
 	free(r);
 }
 
+/* One more VIEW-CHANGE of a replica that no checkpoint covers. */
+static void
+change_add(struct minbft *r, uint32_t who)
+{
+	static struct entry ring[MINBFT_SPARE];
+	uint64_t counter = ++r->streams[who].at.counter;
+	check(counter < MINBFT_SPARE);
+	r->ring_size = MINBFT_SPARE;
+	r->streams[who].ring = ring;
+	ring[counter] = (struct entry){.sealed = true,
+	    .said.header = {.type = MINBFT_VIEW_CHANGE, .view = counter, .seq = counter}};
+	r->said.change = counter;
+	minbft_budget_on_change(r);
+}
+
 static void
 view_changes_slow_down(void)
 {
 	struct minbft *r = ignored_open(0);
-	for (; r->me.now_ns < 100000ULL * TIMEOUT_NS; r->me.now_ns += TIMEOUT_NS) {
-		if (!minbft_budget_allows_change(r))
-			continue;
-		r->views_ignored++;
-		r->left_ns = r->me.now_ns;
+	r->streams[SELF].at.counter = 0;
+	for (; r->me.now_ns < 10000ULL * TIMEOUT_NS; r->me.now_ns += TIMEOUT_NS) {
+		if (minbft_budget_allows_change(r))
+			change_add(r, SELF);
 	}
-	/* 97 at once, and one for each doubling of the wait. */
-	CU_ASSERT_EQUAL(r->views_ignored, 97 + 15);
+	/* 105 at once, and one for each doubling of the pause. */
+	CU_ASSERT_EQUAL(r->said.change, 105 + 12);
+	free(r);
+}
+
+static void
+views_outlast_the_pause_of_a_peer(void)
+{
+	struct minbft *r = ignored_open(0);
+	r->streams[SELF].at.counter = 0;
+	for (uint32_t i = 0; i < 104 + 8; i++)
+		change_add(r, 1);
+	for (uint32_t i = 0; i < 20; i++)
+		minbft_budget_on_change(r);
+	CU_ASSERT_EQUAL(
+	    minbft_budget_wait_ns(r, minbft_budget_doublings(r)), TIMEOUT_NS << (8 + 3));
+	r->streams[1].base = r->streams[1].at;
+	minbft_budget_on_change(r);
+	CU_ASSERT_EQUAL(minbft_budget_doublings(r), 0);
 	free(r);
 }
 
 static const struct unit_story stories[] = {
     {"votes only as a member", votes_only_as_a_member},
     {"checkpoints cover earlier members", checkpoints_cover_the_members_of_earlier_views},
+    {"views outlast the pause of a peer", views_outlast_the_pause_of_a_peer},
     {"view changes slow down", view_changes_slow_down},
 };
 

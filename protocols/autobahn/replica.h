@@ -59,6 +59,7 @@ struct instance {
 	uint64_t waiting_ns; /* since when the view's timer runs, or TIME_NEVER */
 	uint64_t failed_ns;  /* how long the first view was waited for, if it has failed */
 	uint64_t desertions; /* views that were given up early for lack of a quorum */
+	replica_set expired; /* leaders of views that nobody left early: see desertions_count() */
 
 	/* At a leader. */
 	struct value draft; /* its PREPARE, without a digest */

@@ -126,6 +126,26 @@ optimism_suspend(struct autobahn *r)
 	r->wary_ns = r->me.now_ns + r->wary_timeouts * timeout_ns;
 }
 
+/*
+ * If the views of f + 1 leaders have run out with nobody leaving early, the network is at fault,
+ * and the desertions so far are no sign of a liar.
+ */
+static void
+desertions_count(const struct autobahn *r, struct instance *in)
+{
+	struct column views = COLUMN_OF(in->timeouts, header.view, r->me.config.replicas_count);
+	uint64_t timeout_ns =
+	    timer_doubled(r->me.config.view_timeout_ns, autobahn_doublings(r, in));
+	uint64_t waited_ns = in->waiting_ns != TIME_NEVER ? r->me.now_ns - in->waiting_ns : 0;
+	in->desertions += waited_ns < timeout_ns / 2 && !is_hopeless(r, in) && is_deserted(r, in);
+	if (waited_ns >= timeout_ns && column_at_least(views, in->view) == 0)
+		in->expired |= replica_bit(leader_of(r, in->view));
+	if (set_count(in->expired) > r->me.config.faults) {
+		in->expired = 0;
+		in->desertions = 0;
+	}
+}
+
 void
 autobahn_give_up(struct autobahn *r, struct instance *in, struct outbox *out)
 {
@@ -135,10 +155,7 @@ autobahn_give_up(struct autobahn *r, struct instance *in, struct outbox *out)
 	if (in->proposal.view == in->view && views_failed(r, in) == 0 &&
 	    !set_has(skipped_of(r), leader_of(r, in->view)))
 		optimism_suspend(r);
-	uint64_t timeout_ns =
-	    timer_doubled(r->me.config.view_timeout_ns, autobahn_doublings(r, in));
-	bool early = in->waiting_ns == TIME_NEVER || r->me.now_ns - in->waiting_ns < timeout_ns / 2;
-	in->desertions += early && !is_hopeless(r, in) && is_deserted(r, in);
+	desertions_count(r, in);
 	in->given_up = in->view;
 	in->unsaved = true;
 	in->owed |= TYPE_BIT(AUTOBAHN_TIMEOUT);

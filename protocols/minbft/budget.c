@@ -61,7 +61,7 @@ minbft_budget_is_overdrawn(const struct minbft *r, uint32_t who)
 {
 	const struct stream *s = &r->streams[who];
 	return s->at.counter - s->base.counter > (3 + r->me.config.faults) * r->interval + SLACK &&
-	       s->base.slot + r->interval < r->checkpoints.stable;
+	       s->base.slot + r->interval < r->checkpoints.stable && RULE(MINBFT_STALE_TRACKS);
 }
 
 bool

@@ -14,6 +14,7 @@ enum { SIBLINGS_STALL_PART = 4 }; /* of the view timeout: a longer pause in exec
 struct siblings {
 	uint64_t executed_ns; /* when this instance last executed a batch */
 	uint64_t resumed_ns;  /* when the last stall ended */
+	uint64_t blamed_ns;   /* optional: until then the own primary caused the stall */
 	uint32_t stalls;      /* how many the oldest request has been through */
 };
 
@@ -48,7 +49,7 @@ siblings_on_executed(struct siblings *s, struct requests *q)
 		if (pool->first == 0 || pool->cells[pool->first - 1].arrived_ns > s->resumed_ns)
 			s->stalls = 0;
 		if (s->stalls++ <= q->me->config.faults)
-			requests_excuse(q, s->executed_ns);
+			requests_excuse(q, max_u64(s->executed_ns, s->blamed_ns));
 		s->resumed_ns = q->me->now_ns;
 	}
 	s->executed_ns = q->me->now_ns;

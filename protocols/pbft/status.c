@@ -232,11 +232,15 @@ status_tick(struct pbft *r, struct outbox *out)
 	signing_tick(&r->signing, &r->requests, moved, out);
 	heartbeat_tick(
 	    &r->heartbeat, &(struct heartbeat_status){r->backoff.doublings, r->silent, moved}, out);
+	/* A liar's own pauses must not extend a timeout that is long already. */
+	if (r->delivered == r->executed && r->backoff.doublings > HEARTBEAT_BACKOFF_FREE)
+		r->siblings.blamed_ns = r->me.now_ns;
 	bool refuses = r->active && r->refused > r->committed;
 	refuses &= r->me.now_ns >= r->signing.remembered_ns; /* else a client may be the cause */
 	churn_tick(&r->churn, &r->me, &r->backoff, r->me.view,
-	    !refuses && heartbeat_may_be_viable(&r->heartbeat, r->backoff.doublings,
-			    COLUMN(r->asked, r->me.config.replicas_count)));
+	    !refuses && (r->active || !r->undecidable) &&
+		heartbeat_may_be_viable(&r->heartbeat, r->backoff.doublings,
+		    COLUMN(r->asked, r->me.config.replicas_count)));
 	if (r->active && replica_leads(r) && !r->silent && heartbeat_disk_is_slow(&r->heartbeat))
 		view_change_begin(r, r->me.view + 1,
 		    "leaves view %lu for %lu, executed %lu: its own disk is slow", out);

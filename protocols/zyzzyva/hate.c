@@ -14,8 +14,8 @@ enum {
 /* ---- timers ---------------------------------------------------------------- */
 
 /* A primary cannot repeat a NEW-VIEW whose own copy is lost. Its HATE tells the backups so. */
-static bool
-new_view_is_lost(const struct zyzzyva *r)
+bool
+leave_new_view_is_lost(const struct zyzzyva *r)
 {
 	if (r->changes.offered.view != 0 || r->decided)
 		return false;
@@ -36,7 +36,7 @@ patience_ends(const struct zyzzyva *r)
 	uint32_t doublings = r->backoff.doublings;
 	/* More time cures no wrong clock, bad MAC or lost NEW-VIEW, though the primary is heard. */
 	if (doublings > HEARTBEAT_BACKOFF_FREE &&
-	    (r->active ? r->refused > r->top : new_view_is_lost(r)))
+	    (r->active ? r->refused > r->top : leave_new_view_is_lost(r)))
 		doublings = HEARTBEAT_BACKOFF_FREE;
 	uint64_t wait_ns = heartbeat_timeout_ns(&r->heartbeat, doublings, replica_asked(r));
 	wait_ns = max_u64(wait_ns, churn_timeout_ns(&r->churn, &r->me));

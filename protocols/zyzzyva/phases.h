@@ -197,6 +197,7 @@ void leave_join(struct zyzzyva *r, struct outbox *out);
 void leave_send(struct zyzzyva *r, struct outbox *out);
 void leave_new_view(struct zyzzyva *r, struct outbox *out);
 uint64_t leave_deadline(const struct zyzzyva *r);
+bool leave_new_view_is_lost(const struct zyzzyva *r);
 void leave_on_timer(struct zyzzyva *r, struct outbox *out);
 void leave_tick(struct zyzzyva *r, struct outbox *out);
 /* Passes on why this replica left a view: else it would be alone in the next. */

@@ -72,6 +72,8 @@ view_undecidable(void)
 		rig_wait(1);
 	CU_ASSERT_EQUAL_FATAL(replica(LATE)->checkpoints.stable, last);
 	CU_ASSERT_EQUAL_FATAL(replica(LATE)->me.view, 0);
+	for (uint16_t i = 0; i < rig.config.replicas_count; i++)
+		replica(i)->churn.count = CHURN_VIEWS;
 	rig.lossy = 0;
 	rig_wait(SERVICE_TICKS);
 	bool begun = replica(LATE)->active && replica(LATE)->me.view > 1;

@@ -112,7 +112,11 @@ minbft_budget_on_change(struct minbft *r)
 	for (replica_set left = member_others(&r->me); left != 0; left &= left - 1) {
 		struct peer *p = &r->peers[set_first(left)];
 		uint32_t pause = pause_doublings(r, set_first(left));
-		p->patience = pause != 0 ? min_u32(p->patience + 1, pause + PAUSE_MARGIN) : 0;
+		if (p->patience == 0)
+			p->patient_ns = r->me.now_ns;
+		uint64_t due_ns = timer_doubled(r->me.config.view_timeout_ns, p->patience);
+		bool grows = p->patience == 0 || r->me.now_ns - p->patient_ns >= due_ns;
+		p->patience = pause != 0 ? min_u32(p->patience + grows, pause + PAUSE_MARGIN) : 0;
 		r->patience = max_u32(r->patience, p->patience);
 	}
 	r->left_ns = r->me.now_ns;
@@ -127,6 +131,10 @@ minbft_budget_wait_ns(const struct minbft *r, uint32_t doublings)
 	uint64_t plain_ns = r->me.config.view_timeout_ns;
 	uint64_t most_ns = max_u64(r->left_ns - r->strained_ns,
 	    timer_doubled(plain_ns, max_u32(r->patience, BACKOFF_DOUBLINGS_MAX)));
+	/* A restart forgets how long they have taken, but the pauses were waited for. */
+	if (doublings > BACKOFF_DOUBLINGS_MAX)
+		most_ns = max_u64(
+		    most_ns, timer_doubled(plain_ns, pause_doublings(r, r->me.config.self)));
 	return min_u64(timer_doubled(plain_ns, doublings), most_ns);
 }
 

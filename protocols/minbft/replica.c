@@ -191,6 +191,7 @@ step(void *self, const struct event *event, struct outbox *out)
 			 event->type != EVENT_MESSAGE && event->type != EVENT_TIMEOUT;
 	if (__builtin_expect(r->tick_at_ns == 0, 0) && !r->remembering) {
 		r->progress_ns = event->now_ns;
+		r->left_ns = r->strained_ns = event->now_ns;
 		r->tick_at_ns = event->now_ns + r->tick_ns;
 		if (r->me.config.durable)
 			minbft_remember_begin(r, out);

@@ -182,6 +182,7 @@ struct peer {
 	uint64_t acknowledged; /* it has read this replica's messages up to here */
 	bool clock_agrees;     /* with this host's, by its last STATUS or one of the same tick */
 	uint32_t patience;     /* doublings of the view timeout, while it has to skip views */
+	uint64_t patient_ns;   /* since when */
 	uint64_t agreed_tick;  /* the last tick in which a STATUS agreed */
 	uint64_t probes_ns[2]; /* awake_ns when its last empty and large probe came */
 	struct question_share shares[2]; /* [1]: of STATUSes whose time is ahead of this host's */

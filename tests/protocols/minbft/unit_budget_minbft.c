@@ -88,8 +88,10 @@ views_outlast_the_pause_of_a_peer(void)
 	r->streams[SELF].at.counter = 0;
 	for (uint32_t i = 0; i < 104 + 8; i++)
 		change_add(r, 1);
-	for (uint32_t i = 0; i < 20; i++)
+	for (uint32_t i = 0; i < 20; i++) {
+		r->me.now_ns += minbft_budget_wait_ns(r, minbft_budget_doublings(r));
 		minbft_budget_on_change(r);
+	}
 	CU_ASSERT_EQUAL(
 	    minbft_budget_wait_ns(r, minbft_budget_doublings(r)), TIMEOUT_NS << (8 + 3));
 	r->streams[1].base = r->streams[1].at;
@@ -98,7 +100,25 @@ views_outlast_the_pause_of_a_peer(void)
 	free(r);
 }
 
+/* A liar says 144 old VIEW-CHANGEs at once. Then others end 30 views, each after one timeout. */
+static void
+feigned_pause_is_bounded(void)
+{
+	struct minbft *r = ignored_open(0);
+	r->streams[SELF].at.counter = 0;
+	for (uint32_t i = 0; i < 144; i++)
+		change_add(r, 1);
+	r->peers[1].patience = 0; /* this replica has left no view meanwhile */
+	for (uint32_t i = 0; i < 30; i++) {
+		r->me.now_ns += TIMEOUT_NS;
+		minbft_budget_on_change(r);
+	}
+	CU_ASSERT_TRUE(minbft_budget_wait_ns(r, minbft_budget_doublings(r)) <= 64ULL * TIMEOUT_NS);
+	free(r);
+}
+
 static const struct unit_story stories[] = {
+    {"a feigned pause is bounded", feigned_pause_is_bounded},
     {"votes only as a member", votes_only_as_a_member},
     {"checkpoints cover earlier members", checkpoints_cover_the_members_of_earlier_views},
     {"views outlast the pause of a peer", views_outlast_the_pause_of_a_peer},

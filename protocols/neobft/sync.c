@@ -214,6 +214,11 @@ recover_look(struct neobft *r, struct outbox *out)
 	r->bound = r->executed > r->stable ? r->executed : r->stable;
 	outbox_recovered(out, r->me.config.instance,
 	    "has recovered: speaks again beyond %lu, in view %lu", r->stable, r->start.rank - 1, 0);
+	/* The others may have paused at checkpoints that it took in silence. */
+	for (uint32_t i = 0; i < NEOBFT_VOTES_KEPT && neobft_speaks(r); i++) {
+		if (r->own[i].rank == r->start.rank && r->own[i].seq >= r->probe)
+			neobft_sync_vote(r, &r->own[i], out);
+	}
 }
 
 /*

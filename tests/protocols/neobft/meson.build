@@ -14,4 +14,6 @@ protocol_mutants += {
 
 test('neobft_faults', executable('neobft_faults', 'scenarios.c', kwargs: sim_build),
   suite: ['unit', 'simulated'], timeout: 900, env: untouched)
+test('neobft_unvoted', sim_here, args: ['--replay', files('unvoted.schedule')],
+  suite: ['sim', 'simulated'], timeout: 300, env: untouched)
 attacked_modes += 'neobft'

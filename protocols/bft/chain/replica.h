@@ -378,19 +378,26 @@ is_suspect(const struct chain *r, uint64_t view)
 	return set_has(r->suspects, leader_of(r, view));
 }
 
+/* A request starves, and a branch has room for only one batch, which a liar may fork away. */
+static inline bool
+fears_tail_fork(const struct chain *r)
+{
+	return r->starved && r->interval <= 2;
+}
+
 /*
  * Do the votes of this view go to all, and not just to the next leader? They do if that one may be
  * silent. And three phases may need the QC that a liar collects, who can escape suspicion by a late
  * QC of its own view: so they also do while views fail n or more after the last commit.
- * And replicas may disagree on who is slow, so they do while anybody is. A collector can also fork
- * away the only block with room, so they do while a request starves.
+ * And replicas may disagree on who is slow, so they do while anybody is.
  */
 static inline bool
 votes_go_to_all(const struct chain *r, uint64_t view)
 {
 	bool stalled = r->tc.head.view >= r->decided.view + r->me.config.replicas_count;
 	return all_count_votes(r) || is_suspect(r, view + 1) || r->laggards.mask != 0 ||
-	       r->starved || (stalled && r->rules->commit_chain > 2 && !r->me.config.stable_leader);
+	       fears_tail_fork(r) ||
+	       (stalled && r->rules->commit_chain > 2 && !r->me.config.stable_leader);
 }
 
 /* Who can hold up the view once its proposal is out. */

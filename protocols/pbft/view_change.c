@@ -156,6 +156,20 @@ network_is_late(const struct pbft *r)
 		   PBFT_REQUEST_TRIPS * r->watch.measured.network_ns;
 }
 
+/* Siblings delay the batches under way. They do not explain that later ones omit a request. */
+static bool
+excuse_take(struct pbft *r)
+{
+	const struct pool *pool = &r->requests.pool;
+	if (pool->first == 0)
+		return true;
+	uint64_t arrived_ns = pool->cells[pool->first - 1].arrived_ns;
+	if (r->excuse.place != pool->first || r->excuse.arrived_ns != arrived_ns)
+		r->excuse = (struct excuse){pool->first, arrived_ns, r->executed};
+	return r->executed <=
+	       r->excuse.executed + r->me.config.window + r->me.config.large_batch_stride;
+}
+
 void
 view_change_on_timer(struct pbft *r, struct outbox *out)
 {
@@ -166,7 +180,8 @@ view_change_on_timer(struct pbft *r, struct outbox *out)
 	}
 	if (patience_ends(r) <= r->me.now_ns && (siblings_are_late(r) || network_is_late(r))) {
 		/* This instance's primary is not to blame: the wait begins anew. */
-		r->requests.head_ns = r->me.now_ns;
+		if (network_is_late(r) || excuse_take(r))
+			r->requests.head_ns = r->me.now_ns;
 		if (network_is_late(r) || !slot_is_owed(r))
 			r->progress_ns = r->me.now_ns;
 	}
@@ -211,6 +226,7 @@ view_change_begin(struct pbft *r, uint64_t view, const char *cause, struct outbo
 	r->new_view_late = false;
 	r->undecidable = false;
 	r->withheld = 0;
+	r->excuse.place = 0;
 	r->reprepare_next = 0;
 	r->figures.view_changes++;
 	changes_advance(&r->changes);

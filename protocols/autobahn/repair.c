@@ -45,8 +45,8 @@ autobahn_tick(struct autobahn *r, struct outbox *out)
 	if (config->replicas_count == 1)
 		return;
 	for (uint32_t i = 0; i < config->replicas_count; i++) {
-		if (i != config->self &&
-		    r->me.now_ns - r->peers[i].heard_ns > config->view_timeout_ns)
+		if (i != config->self && r->me.now_ns - r->peers[i].heard_ns >
+					     config->view_timeout_ns + gaps_ns(&r->peers[i].gaps))
 			r->absent |= replica_bit(i);
 	}
 	/* A liar can make others look slow. At most f are skipped, so the latest verdicts count. */
@@ -76,6 +76,11 @@ autobahn_on_status(struct autobahn *r, const struct message *m, struct outbox *o
 	if (question_is_newest(&peer->newest, m->header->seq) && !present)
 		r->absent |= from;
 	if (present) {
+		/* Jitter leaves gaps only now and then, so none is forgotten while slots fail. */
+		uint64_t timeout_ns = r->me.config.view_timeout_ns;
+		if (r->me.now_ns - peer->heard_ns > timeout_ns ||
+		    (r->doublings == 0 && !r->starved))
+			gaps_note(&peer->gaps, &r->me, peer->heard_ns);
 		peer->heard_ns = r->me.now_ns;
 		r->absent &= ~from;
 	} else if (status->nonce != 0 && !r->recovering) {

@@ -28,6 +28,7 @@ tell(bool damaged, bool busy)
 {
 	for (uint32_t i = 0; i < sizeof(modes) / sizeof(modes[0]); i++) {
 		uint16_t n = modes[i].replicas;
+		check(n >= 3 && n <= 6);
 		replica_set all = set_below(n);
 		replica_set others = set_below(n - 1U);
 		const struct fault faults[] = {

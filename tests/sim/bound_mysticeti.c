@@ -354,7 +354,8 @@ timely_ns(struct sim_node *node, const struct mysticeti *r)
 	for (uint32_t i = 0; i < sim->active_count; i++) {
 		const struct fault *f = &sim->schedule.list[sim->active[i]];
 		bool delays = f->kind == FAULT_SLOW || f->kind == FAULT_JITTER ||
-			      f->kind == FAULT_SLOW_DISK || f->kind == FAULT_SLOW_BATCHES;
+			      f->kind == FAULT_SLOW_DISK || f->kind == FAULT_SLOW_BATCHES ||
+			      f->kind == FAULT_BURSTS;
 		if ((f->from & correct_of(sim)) == 0)
 			continue;
 		if (f->kind == FAULT_SLOW && f->amount <= ticks_ns(sim, 1))

@@ -84,6 +84,8 @@ enum fault_kind {
 	FAULT_PREEMPT,	/* liars put an old message before each of `to`; `amount`: enum preempt_age
 			 */
 	FAULT_SLOW_BATCHES, /* messages that carry requests take `amount` ns more */
+	FAULT_BURSTS,	    /* messages are held until the next multiple of `amount` ns */
+	FAULT_FULL_LOAD,    /* all clients ask without a pause, until each has `amount` answers */
 	/* One message: the amount-th of the link from `from` to `to`. */
 	FAULT_MESSAGE_LOST,
 	FAULT_MESSAGE_DUPLICATED,
@@ -280,7 +282,8 @@ static inline bool
 fault_is_network(enum fault_kind kind)
 {
 	return kind <= FAULT_CLOG || kind == FAULT_UNHEARD || kind == FAULT_KEPT ||
-	       kind == FAULT_OMISSION || kind == FAULT_DEFERRAL || kind == FAULT_SLOW_BATCHES;
+	       kind == FAULT_OMISSION || kind == FAULT_DEFERRAL || kind == FAULT_SLOW_BATCHES ||
+	       kind == FAULT_BURSTS;
 }
 
 static inline bool

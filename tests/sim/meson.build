@@ -62,6 +62,7 @@ sim_library_sources = files(
   'scenario.c',
   'search.c',
   'search_draw.c',
+  'search_fairness.c',
   'search_lies.c',
   'search_moves.c',
   'search_rounds.c',

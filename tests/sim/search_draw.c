@@ -24,6 +24,7 @@ enum {
 	LEAST_CLUSTERS = 8,
 	LEAPS_SIEGE = 500,
 	OBSTRUCTION_ODDS = 24, /* one in so many endings in which liars go on */
+	FAIRNESS_ODDS = 12,    /* of all endings */
 	INTERVAL_LONG = 64,
 	AUDIT_EVERY = 32,
 };
@@ -483,7 +484,8 @@ blackouts_move(struct drawer *d)
 	}
 }
 
-/* Hundreds of views fail, or every other one does. */
+/* Hundreds of views fail: all, every other one, or those of correct leaders. Replicas may restart.
+ */
 static void
 siege_move(struct drawer *d)
 {
@@ -491,10 +493,20 @@ siege_move(struct drawer *d)
 	struct fault f = {.kind = FAULT_UNHEARD, .to = d->all};
 	f.from = chance(d, 50) ? d->all : d->replicas & UINT64_MAX / 3; /* every other one */
 	f.amount = chance(d, 30) ? sim_normal_case(d->sim) : sim_type_mask(m->leader_type);
-	step_now(d, 1);
+	if (d->liars != 0 && chance(d, 30))
+		f.from = d->replicas & ~d->liars;
+	uint32_t parts = PICK(&d->random, 1, 1, 4, 8);
+	uint64_t leaps = 1 + below(d, LEAPS_SIEGE / parts);
+	enum cut cut = (enum cut)PICK(&d->random, CUT_RESTART, CUT_RESTART, CUT_BOTH);
+	step_now(d, parts + 1);
 	add(d, f);
-	add(d, (struct fault){
-		   .kind = FAULT_LEAPS, .from = d->all, .amount = 1 + below(d, LEAPS_SIEGE)});
+	for (uint32_t i = 0; i < parts; i++) {
+		step_now(d, 1);
+		if (i > 0)
+			cut_add(d, cut,
+			    cut == CUT_BOTH ? one_of(d, d->replicas) : some_of(d, d->replicas));
+		add(d, (struct fault){.kind = FAULT_LEAPS, .from = d->all, .amount = leaps});
+	}
 }
 
 /* A replica falls behind. The phase ends just when it fetches a state, or has fetched it. */
@@ -821,8 +833,12 @@ search_ending_draw(uint64_t seed, enum search_liars liars)
 	/* A liar's first lie may be its best, so many are tried from states that have seen none. */
 	if (adversary.has_puppets && chance(d, 70))
 		puppets_move(d);
-	if (liars == SEARCH_LIARS_GO_ON && !adversary.has_puppets && d->liars != 0 &&
-	    random_mix(seed) % OBSTRUCTION_ODDS == 0) {
+	if (!adversary.has_puppets && d->model->faults > 0 && d->sim->config->twins_rounds == 0 &&
+	    random_mix(~seed) % FAIRNESS_ODDS == 0) {
+		search_fairness_ending(d, liars == SEARCH_LIARS_GO_ON);
+		ending = ENDING_PLAIN;
+	} else if (liars == SEARCH_LIARS_GO_ON && !adversary.has_puppets && d->liars != 0 &&
+		   random_mix(seed) % OBSTRUCTION_ODDS == 0) {
 		search_obstruction_ending(d);
 		ending = ENDING_PLAIN;
 	} else if (liars == SEARCH_LIARS_GO_ON && chance(d, 55)) {

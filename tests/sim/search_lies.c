@@ -165,8 +165,8 @@ search_policy_move(struct drawer *d)
 /* ---- Obstruction ---------------------------------------------------------------- */
 
 /* A random lie soon leaves a gap in which a view succeeds. These do not. */
-static void
-persistent_lies_draw(struct drawer *d)
+void
+search_persistent_lies_draw(struct drawer *d)
 {
 	static const enum fault_kind kinds[] = {FAULT_CERTIFICATE, FAULT_BATCH, FAULT_INVENT};
 	const struct protocol_traits *known = d->sim->config->protocol.known;
@@ -200,7 +200,7 @@ search_obstruction_ending(struct drawer *d)
 	step_now(d, 8);
 	if (twins_of(d) != 0)
 		lasting_add(d, (struct fault){.kind = FAULT_CRASH, .from = twins_of(d)});
-	persistent_lies_draw(d);
+	search_persistent_lies_draw(d);
 	/* The limits of docs/operating/durability.md: a write takes up to twice the amount. */
 	if (d->model->durable && chance(d, 25))
 		add(d, (struct fault){.kind = FAULT_SLOW_DISK,

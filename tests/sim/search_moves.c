@@ -155,6 +155,16 @@ search_idle_ending(struct drawer *d)
 	if (d->liars != 0 && chance(d, 50))
 		search_lie_draw(d);
 	wait_ns(d, below(d, 4 * d->timeout_ns));
+	/* Or it fails itself, perhaps after it has answered a recovery. */
+	if (chance(d, 25)) {
+		if (m->amnesia && m->faults > 1)
+			add(d, (struct fault){.kind = FAULT_AMNESIA,
+				   .from = one_of(d, others),
+				   .end_ns = m->delay_ns});
+		wait_for(d, CUE_TIME);
+		wait_for(d, CUE_SENT);
+		others = apart;
+	}
 	for (uint32_t i = 0; i < m->faults; i++)
 		lasting_add(d, (struct fault){.kind = FAULT_CRASH, .from = one_of(d, others)});
 }

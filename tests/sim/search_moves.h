@@ -73,5 +73,9 @@ void search_clock_ending(struct drawer *d);
 void search_policy_move(struct drawer *d);
 /* search_lies.c: disks, links or batches are slow, and the liars repeat the same few lies. */
 void search_obstruction_ending(struct drawer *d);
+/* Those lies, from the present step on. */
+void search_persistent_lies_draw(struct drawer *d);
+/* search_fairness.c: at full load, a client node or a replica is at a disadvantage. */
+void search_fairness_ending(struct drawer *d, bool liars_go_on);
 
 #endif

@@ -140,7 +140,7 @@ static bool
 concerns(const struct sim *sim, const struct fault *f, const struct sim_passage *passage)
 {
 	const struct message_header *header = (const void *)passage->packet->data;
-	if (f->kind <= FAULT_CLOG)
+	if (f->kind <= FAULT_CLOG || f->kind == FAULT_BURSTS)
 		return true;
 	if (f->kind == FAULT_SLOW_BATCHES)
 		return header->type == MESSAGE_SEGMENT || carries_request(passage->packet);
@@ -179,6 +179,9 @@ fate_meet(struct sim *sim, struct fate *fate, const struct fault *f, uint16_t fr
 	case FAULT_SLOW:
 	case FAULT_SLOW_BATCHES:
 		fate->extra_ns += f->amount;
+		break;
+	case FAULT_BURSTS:
+		fate->extra_ns += f->amount != 0 ? f->amount - sim->now_ns % f->amount : 0;
 		break;
 	case FAULT_PARTITION:
 	case FAULT_ONE_WAY:

@@ -81,8 +81,10 @@ broken_view_follow(struct sim *sim)
 		return;
 	}
 	replica_set liars = sim->liars & set_below(sim->replicas_count);
+	/* It may still have answered what was under way. */
+	bool broken = s->answered_ns <= sim->around.horizon_ns || sim->view_healed > s->broken_view;
 	if (liars != 0 && sim->nodes[set_first(liars)].up && sim->view_common == s->broken_view &&
-	    s->answered_ns <= sim->around.horizon_ns && !set_has(liars, sim_leader(sim)))
+	    broken && !set_has(liars, sim_leader(sim)))
 		s->broken_ns = sim->now_ns - sim->around.horizon_ns;
 }
 

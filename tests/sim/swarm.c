@@ -20,6 +20,7 @@ enum {
 	LEAP_TIMEOUTS = 32,
 	LEAP_HOPS = 12,	       /* between two leaps: enough for a view change */
 	ADAPT_TIMEOUTS = 1000, /* in which a cluster must adapt to a slow network */
+	CONFINED_TIMEOUTS = 20,
 	SPEED_ROUNDS = 20,
 	CALM_TIMEOUTS = 4,
 	CALM_HOPS = 16, /* of a request that meets several collisions */
@@ -43,10 +44,13 @@ static struct play {
 	replica_set slow;    /* replicas whose disks stay slow, mask */
 	replica_set reached; /* the one replica that clients still reach; 0: not so */
 	uint64_t proposed;   /* 1 + the highest view with a proposal */
-	uint32_t played;     /* faults of sim->cued */
-	uint32_t awaited;    /* enum fault_cue; CUES_COUNT: none, or it was given */
-	uint16_t actor;	     /* the replica that gave the last cue */
-	uint16_t peer;	     /* the receiver, if that cue was a message between replicas */
+	const struct fault *full_load; /* that is being played; NULL: none */
+	uint64_t confined_ns;	       /* until then, the awaited client's links stay as they are */
+	uint32_t awaited_client;
+	uint32_t played;	      /* faults of sim->cued */
+	uint32_t awaited;	      /* enum fault_cue; CUES_COUNT: none, or it was given */
+	uint16_t actor;		      /* the replica that gave the last cue */
+	uint16_t peer;		      /* the receiver, if that cue was a message between replicas */
 	uint32_t sent[UINT8_MAX + 1]; /* messages of each type */
 	struct seen seen[SIM_DRAWN_REPLICAS_MAX];
 } play;
@@ -122,6 +126,39 @@ is_cut(const struct sim *sim, const struct sim_passage *passage)
 	return false;
 }
 
+static bool
+is_reply(const struct sim *sim, const struct sim_passage *passage)
+{
+	uint8_t type = ((const struct message_header *)(const void *)passage->packet->data)->type;
+	return sim->nodes[passage->to].client != NULL &&
+	       (type == MESSAGE_REPLY || type == MESSAGE_REPLY_LOST || type == MESSAGE_SEGMENT ||
+		   type == BFT_REPLY_DIGEST);
+}
+
+/*
+ * A client node that reaches one replica gets its links back if it has waited long for reasons that
+ * no protocol can help: the load outpaces that replica's state transfer, or the replica has
+ * answered, and the client needs replies that it has missed.
+ */
+static void
+confinement_follow(struct sim *sim, const struct sim_passage *passage)
+{
+	const struct fault *load = play.full_load;
+	if (!set_has(load->from, passage->from) || sim->now_ns < play.confined_ns)
+		return;
+	const struct message_header *h = (const void *)passage->packet->data;
+	bool answers = sim->config->protocol.byzantine && is_reply(sim, passage) &&
+		       set_has(load->to, passage->to) && h->instance == play.awaited_client;
+	if (!answers && !sim->nodes[passage->from].replica->transfer.active)
+		return;
+	for (uint32_t i = 0; i < sim->active_count; i++) {
+		const struct fault *f = &sim->schedule.list[sim->active[i]];
+		if (f->kind == FAULT_ONE_WAY && f->end_ns != FAULT_NEVER &&
+		    (f->from == load->to || f->to == load->to))
+			sim_fault_end(sim, sim->active[i]);
+	}
+}
+
 static void
 search_sent(struct sim *sim, const struct sim_passage *passage)
 {
@@ -132,10 +169,10 @@ search_sent(struct sim *sim, const struct sim_passage *passage)
 	if (sim->liars != 0)
 		lie_preempt(sim, passage);
 	if (set_has(play.reached, passage->from) && sim->now_ns >= sim->around.horizon_ns &&
-	    (header->type == MESSAGE_REPLY || header->type == MESSAGE_REPLY_LOST ||
-		header->type == MESSAGE_SEGMENT || header->type == BFT_REPLY_DIGEST) &&
-	    sim->nodes[passage->to].client != NULL)
+	    is_reply(sim, passage))
 		client_links_restore(sim);
+	if (play.full_load != NULL)
+		confinement_follow(sim, passage);
 	if (history_of(sim) != NULL && sim->liars != 0)
 		history_of(sim)->hear(sim, passage);
 	if (header->type != sim->config->protocol.known->leader_type || sender->replica == NULL ||
@@ -441,7 +478,8 @@ heal(struct sim *sim)
 		const struct fault *f = &sim->schedule.list[sim->active[i]];
 		if (f->end_ns == FAULT_NEVER)
 			continue;
-		if (f->kind == FAULT_JITTER || f->kind == FAULT_SLOW || f->kind == FAULT_SLOW_DISK)
+		if (f->kind == FAULT_JITTER || f->kind == FAULT_SLOW ||
+		    f->kind == FAULT_SLOW_DISK || f->kind == FAULT_BURSTS)
 			horizon_ns += 2 * f->amount;
 		sim_fault_end(sim, sim->active[i]);
 	}
@@ -532,25 +570,55 @@ answers_await(struct sim *sim, uint64_t count)
 	return sim_answers_count(sim) >= count;
 }
 
-/* Liars may serve all clients but one. */
-static void
-each_client_await(struct sim *sim)
+/* The oracle does not see an answer whose result is lost. */
+static bool
+client_waits(const struct sim *sim, uint32_t index, uint32_t operation)
 {
+	const struct oracle_slot *slot = &sim->oracle.slots[index];
+	const struct client *client =
+	    sim->nodes[sim->replicas_count + sim->slot_clients[index]].client;
+	return !slot->faulty && operation > 0 && client->counters.lost == 0 &&
+	       (slot->count < operation || !slot->list[operation - 1].answered);
+}
+
+/* A cluster may serve all clients but one. Awaits each one's present operation, and `more`. */
+static void
+each_client_await(struct sim *sim, uint32_t more)
+{
+	uint32_t first[SIM_SLOTS_MAX] = {0};
+	for (uint32_t i = 0; i < sim->options.clients; i++)
+		first[i] = sim->oracle.slots[i].count;
 	for (uint32_t i = 0; i < sim->options.clients; i++) {
-		const struct oracle_slot *slot = &sim->oracle.slots[i];
-		const struct client *client =
-		    sim->nodes[sim->replicas_count + sim->slot_clients[i]].client;
-		uint32_t count = slot->count;
-		uint64_t end_ns = sim->now_ns + adapt_timeouts(sim) * sim->options.view_timeout_ns;
-		/* The oracle does not see an answer whose result is lost. */
-		while (!slot->faulty && count > 0 && !slot->list[count - 1].answered &&
-		       client->counters.lost == 0) {
-			if (sim->now_ns >= end_ns)
+		uint32_t from = more > 0 ? first[i] : sim->oracle.slots[i].count;
+		for (uint32_t operation = from; operation <= from + more; operation++) {
+			uint64_t end_ns =
+			    sim->now_ns + adapt_timeouts(sim) * sim->options.view_timeout_ns;
+			play.awaited_client = i;
+			play.confined_ns =
+			    sim->now_ns + CONFINED_TIMEOUTS * sim->options.view_timeout_ns;
+			while (client_waits(sim, i, operation) && sim->now_ns < end_ns)
+				advance(sim, end_ns);
+			if (client_waits(sim, i, operation))
 				sim_fail(sim,
 				    "service: the cluster is slow, and never answers client %u", i);
-			advance(sim, end_ns);
 		}
 	}
+}
+
+/* The faults stay, and no lull helps a client that is at a disadvantage. */
+static void
+full_load_judge(struct sim *sim, const struct fault *f)
+{
+	if (sim->steps.quiet || play.reached != 0 ||
+	    (f->from & (~sim->core | sim->service.impaired)) != 0)
+		return;
+	trace_note(sim, "all clients ask without a pause");
+	sim->steps_max += (uint64_t)ADAPT_TIMEOUTS * STEP_EVENTS;
+	ask(sim, UINT32_MAX);
+	play.full_load = f;
+	each_client_await(sim, (uint32_t)f->amount);
+	play.full_load = NULL;
+	sim->operations = sim->oracle.asked;
 }
 
 /*
@@ -591,7 +659,7 @@ slow_batches_judge(struct sim *sim, struct fault f)
 		    "service: batches are slow, and clients wait for %" PRIu64 " view timeouts",
 		    adapt_timeouts(sim));
 	if (liars != 0)
-		each_client_await(sim);
+		each_client_await(sim, 0);
 	play.drained_ns = max_u64(play.drained_ns, sim->now_ns + 2 * f.amount);
 }
 
@@ -615,6 +683,8 @@ swarm_play(struct sim *sim)
 			rounds_play(sim, f);
 		else if (f->kind == FAULT_SLOW_BATCHES)
 			slow_batches_judge(sim, *f);
+		else if (f->kind == FAULT_FULL_LOAD)
+			full_load_judge(sim, f);
 		else if (f->kind == FAULT_LOAD)
 			ask(sim, f->amount);
 		else

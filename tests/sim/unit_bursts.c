@@ -66,9 +66,6 @@ serves(const struct protocol *p, struct links links)
 	config.options.instances = 1;
 	config.options.retry_ns = TIMEOUT_NS / 5;
 	config.options.data = links.disk_ns != 0 ? "disk" : NULL;
-	/* Its retries would fill the log: see the exception in docs/operating/durability.md. */
-	if (links.disk_ns != 0 && strcmp(p->name, "fastpaxos") == 0)
-		config.options.retry_ns = 2ULL * TIMEOUT_NS;
 	config.seed = 1;
 	config.preset = PRESET_NONE;
 	config.drawn = false;

@@ -1,0 +1,119 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * The ending that looks for starvation. Most repairs run when a cluster pauses or a timer expires,
+ * and other clients' load can prevent both. See search_moves.h.
+ */
+#include "search_moves.h"
+
+enum {
+	STEPS_COUNT = 8, /* longer than this ending */
+	ANSWERS_MAX = 4, /* that each client must get */
+};
+
+static void
+link_add(struct drawer *d, enum fault_kind kind, replica_set from, replica_set to, uint64_t amount)
+{
+	add(d, (struct fault){.kind = kind, .from = from, .to = to, .amount = amount});
+}
+
+static void
+client_hinder(struct drawer *d, replica_set client, replica_set replica)
+{
+	replica_set others = d->replicas & ~replica;
+	if (chance(d, 25)) {
+		link_add(d, FAULT_SLOW, client, some_of(d, d->all), span(d, 4 * d->timeout_ns));
+		link_add(d, FAULT_LOSS, d->all, client, PICK(&d->random, 0, 300));
+		return;
+	}
+	link_add(d, FAULT_ONE_WAY, client, others | (chance(d, 50) ? d->sequencers : 0), 0);
+	if (!d->model->byzantine && chance(d, 50))
+		link_add(d, FAULT_ONE_WAY, others, client, 0);
+}
+
+static void
+replica_hinder(struct drawer *d, replica_set replica)
+{
+	enum fault_kind kind = PICK(&d->random, FAULT_SLOW, FAULT_JITTER, FAULT_BURSTS);
+	uint64_t amount = PICK(&d->random, 1, 2, 4, 7, 12, 24) * d->timeout_ns / 8;
+	if (d->model->durable && chance(d, 30))
+		link_add(d, FAULT_SLOW_DISK, replica, 0, amount);
+	else if (chance(d, 20))
+		link_add(d, kind, some_of(d, d->all), some_of(d, d->all), amount);
+	else if (chance(d, 50))
+		link_add(d, kind, replica, d->replicas, amount);
+	else
+		link_add(d, kind, d->all, replica, amount);
+}
+
+/* What a replica does only once for a request, such as relaying it, is in vain. */
+static void
+mishap_add(struct drawer *d, replica_set client, replica_set replica)
+{
+	const struct fault mishaps[] = {
+	    {.kind = FAULT_ONE_WAY, .from = replica, .to = d->all & ~d->clients},
+	    {.kind = FAULT_ONE_WAY, .from = d->all & ~d->clients, .to = replica},
+	    {.kind = FAULT_LOSS, .from = d->replicas, .to = d->replicas, .amount = 300},
+	    {.kind = FAULT_CORRUPT, .from = client, .to = replica, .amount = 1000},
+	    {.kind = off_kind(d), .from = ROLE_LEADER},
+	    {.kind = d->model->amnesia ? FAULT_AMNESIA : off_kind(d),
+		.from = one_of(d, d->replicas)},
+	};
+	struct fault f = ANY_OF(d, mishaps);
+	f.end_ns = 1 + below(d, 6 * d->timeout_ns);
+	add(d, f);
+}
+
+/* They can also ignore what some peers say, or be as late as they like. */
+static void
+liars_draw(struct drawer *d, replica_set client)
+{
+	if (chance(d, 50)) {
+		search_persistent_lies_draw(d);
+		return;
+	}
+	link_add(d, FAULT_CENSOR, d->liars, client, 1000);
+	while (chance(d, 60))
+		link_add(d, FAULT_UNHEARD, some_of(d, d->replicas & ~d->liars), d->liars,
+		    below(d, UINT32_MAX));
+	if (chance(d, 30))
+		link_add(d, FAULT_BURSTS, d->liars, some_of(d, d->replicas), d->timeout_ns / 2);
+	if (chance(d, 50))
+		search_reticence_draw(d);
+}
+
+void
+search_fairness_ending(struct drawer *d, bool liars_go_on)
+{
+	replica_set replica = one_of(d, d->replicas & ~d->liars);
+	replica_set client = one_of(d, d->clients);
+	replica_set dead = twins_of(d) | (liars_go_on ? 0 : d->liars);
+	if (d->liars == 0 && chance(d, 30))
+		dead = one_of(d, d->replicas & ~replica);
+	search_earlier_faults_end(d);
+	/* A client that has missed replies must be able to ask for them again. */
+	step_now(d, STEPS_COUNT);
+	if (dead != 0)
+		lasting_add(d, (struct fault){.kind = FAULT_CRASH, .from = dead});
+	/* On a faster network, a timeout at full load would cost too many events. */
+	link_add(d, FAULT_SLOW, d->all, d->all, d->timeout_ns / PICK(&d->random, 3, 8, 16, 16, 32));
+	add(d, (struct fault){.kind = FAULT_FULL_LOAD, .amount = 1});
+	step_now(d, STEPS_COUNT);
+	if (liars_go_on && d->liars != 0)
+		liars_draw(d, client);
+	if (d->clients_lie && chance(d, 70))
+		link_add(d, FAULT_PARTIAL_VECTOR, replica_bit(set_last(d->clients)),
+		    some_of(d, d->replicas), FAULT_VECTORS_ONLY);
+	if (chance(d, 80))
+		client_hinder(d, client, replica);
+	if (chance(d, 50))
+		replica_hinder(d, chance(d, 70) ? replica : one_of(d, d->replicas));
+	if (chance(d, 50))
+		mishap_add(d, client, replica);
+	add(d, (struct fault){.kind = FAULT_FULL_LOAD,
+		   .from = replica,
+		   .to = client,
+		   .amount = 1 + below(d, ANSWERS_MAX)});
+	/* The service bound allows a liar one long turn, not one in each instance. */
+	if (d->liars != 0 && d->sim->options.instances > 1)
+		lasting_add(d, (struct fault){.kind = FAULT_CRASH, .from = d->liars});
+}

@@ -298,7 +298,7 @@ signs_now(const struct slot *slot)
 	return slot->must_sign && slot->retries % VECTOR_RETRIES != VECTOR_RETRIES - 1;
 }
 
-/* Retries try the sequencers in turn, whatever the view. f + 1 replicas also relay later ones. */
+/* Retries try the sequencers in turn, in any view. f + 1 replicas relay later ones, then all. */
 static void
 sequencer_address(const struct client *c, struct slot *slot, uint64_t view, struct client_ask *ask)
 {
@@ -310,7 +310,8 @@ sequencer_address(const struct client *c, struct slot *slot, uint64_t view, stru
 	ask->to = replica_bit(config->replicas_count + sequencer);
 	if (slot->retries < 2 && c->wary_left == 0)
 		return;
-	ask->to |= quorum_everybody(quorum_weak(config->faults));
+	ask->to |= quorum_everybody(
+	    slot->retries < 4 ? quorum_weak(config->faults) : config->replicas_count);
 	ask->flags |= sequencer << BFT_SEQUENCER_SHIFT;
 	ask->flags |= (c->ops.retransmissions + 1) << BFT_ATTEMPT_SHIFT;
 }

@@ -153,8 +153,8 @@ message_relay(const struct message *m, replica_set to, struct outbox *out)
  * The first relay may be lost, or have gone to a former leader. The pause keeps a request from
  * bouncing between two replicas that take each other for the leader.
  *
- * The copy that is kept may have damaged MACs for others. So after a while the retry itself is
- * relayed: to the leader, or to all where there is none to remind.
+ * The copy that is kept may have damaged MACs for others. So the retry itself is relayed: to the
+ * leader, or to all where there is none to remind. If a liar may have sent it, only after a while.
  */
 static void
 request_repeated(
@@ -180,7 +180,7 @@ request_repeated(
 	    now_ns - c->relayed_ns < timeout_ns / REQUESTS_RELAY_PART)
 		return;
 	c->relayed_ns = now_ns;
-	if (fragile && now_ns - c->arrived_ns > timeout_ns)
+	if (fragile && (!q->me->config.byzantine || now_ns - c->arrived_ns > timeout_ns))
 		message_relay(m, orderer, out);
 	else
 		request_relay(q, cell, orderer, out);

@@ -23,10 +23,15 @@ on_executed(struct vr *r, const struct executed *e, struct outbox *out)
 	for (uint32_t i = 0; i < e->results_count; i++) {
 		const struct result *result = &e->results[i];
 		uint64_t slot = sequenced_result_slot(r, e, result);
+		/* The slot in which the client's latest request ran; retries take further ones. */
+		uint64_t *latest = &requests_client(&r->requests, result->client)->batch_mark;
+		if (slot != 0 && (result->flags & (RESULT_DUPLICATE | RESULT_STALE)) == 0)
+			*latest = slot;
 		if (!apply_result(&r->requests, result, answers))
 			continue;
 		const struct cft_mark mark = sequenced_mark(r, slot);
-		sequenced_reply(r, sequenced_is_final(r, slot) ? NULL : &mark, result, out);
+		bool final = sequenced_is_final(r, slot) || *latest <= r->log.committed;
+		sequenced_reply(r, final ? NULL : &mark, result, out);
 	}
 	sequenced_on_executed(r, e, out);
 }

@@ -224,6 +224,37 @@ static const struct scenario stranded_scenario = {
 	},
 };
 
+static bool
+is_final(struct sim *sim, const struct message_header *h, uint16_t to)
+{
+	(void)to;
+	struct cft_mark mark;
+	bool has_body = h->size > sizeof(*h) + proof_size(h->proof, sim->replicas_count);
+	memcpy(&mark, has_body ? (const uint8_t *)(h + 1) : h->digest, sizeof(mark));
+	return mark.slot == 0;
+}
+
+/* The other clients keep the leader ahead of its commit-number. The last rule must fire. */
+static const struct scenario leader_alone_scenario = {
+    .id = "N21",
+    .story = "a client that hears only a busy leader is answered",
+    .mode = "nopaxos",
+    .fifo = true,
+    .operations = 1500,
+    .horizon_ns = 300 * MS,
+    .settings = {.checkpoint_interval = 64},
+    .rules =
+	{
+	    {.type = VR_PREPARE_OK, .act = SCENARIO_DELAY, .amount = 3 * MS},
+	    {.from = R(1) | R(2), .to = CLIENT_NODE(0), .at_ns = 50 * MS, .act = SCENARIO_DROP},
+	    {.type = MESSAGE_REPLY,
+		.from = R(0),
+		.to = CLIENT_NODE(0),
+		.after = 2,
+		.like = is_final},
+	},
+};
+
 TELL(drop_follower)
 TELL(drop_leader)
 TELL(drop_all)
@@ -238,6 +269,7 @@ TELL(noop_evicted_change)
 TELL(noop_out_of_reach)
 TELL(ousted)
 TELL(stranded)
+TELL(leader_alone)
 TELL(sequencer_gone)
 TELL(sequencer_restarts)
 TELL(session_twice)
@@ -268,6 +300,7 @@ static const struct unit_story stories[] = {
     STORY(noop_out_of_reach),
     STORY(ousted),
     STORY(stranded),
+    STORY(leader_alone),
     STORY(sequencer_gone),
     STORY(sequencer_restarts),
     STORY(session_twice),

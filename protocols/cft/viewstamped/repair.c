@@ -321,6 +321,11 @@ remind(struct vr *r, struct outbox *out)
 	bool wanted = r->me.now_ns - r->request_ns < WANTED_TIMEOUTS * r->me.config.view_timeout_ns;
 	bool sequenced = wanted && r->hooks.sequencer != NULL && r->tick % VR_REMIND_TICKS == 0 &&
 			 r->wanted <= r->me.view;
+	/* While commits are late, copies would lengthen the log until no view change can move it.
+	 */
+	sequenced &= r->log.last == r->log.committed || r->reminded <= r->log.committed;
+	if (sequenced && r->active && r->requests.pool.count > 0)
+		r->reminded = r->log.committed + 1;
 	if (r->active)
 		requests_remind(
 		    &r->requests, sequenced ? r->hooks.sequencer(r) : vr_orderer(r), out);

@@ -38,8 +38,9 @@ leader_judge(struct autobahn *r, const struct instance *in)
 	/* One outage makes no leader slow. */
 	taken_ns = min_u64(taken_ns, config->view_timeout_ns / 2);
 	peer->slot_ns += taken_ns / 4 - peer->slot_ns / 4;
+	/* Liars can also slow down the slots of f leaders whom they leave out. */
 	uint64_t usual_ns = column_reached_by(
-	    COLUMN_OF(r->peers, slot_ns, config->replicas_count), quorum_weak(config->faults));
+	    COLUMN_OF(r->peers, slot_ns, config->replicas_count), 2U * config->faults + 1);
 	uint64_t limit_ns = SLOW_FACTOR * usual_ns + SLOW_SLACK_NS + 2 * config->round_trip_ns;
 	peer->excess_ns = max_u64(peer->excess_ns + taken_ns, limit_ns) - limit_ns;
 	if (peer->excess_ns < SLOW_EXCESS_TIMEOUTS * config->view_timeout_ns)

@@ -48,8 +48,9 @@ struct heartbeat {
 	uint64_t disk_ns[BFT_REPLICAS_MAX]; /* the last sample of each replica */
 	struct gaps gaps[BFT_REPLICAS_MAX];
 	struct resignation resignation;
-	uint64_t oldest_ns; /* when the oldest waiting request came, as of the last batch */
-	uint32_t passes;    /* views that have made progress without it */
+	uint64_t oldest_ns;   /* when the oldest waiting request came, as of the last batch */
+	uint32_t passes;      /* views that have made progress without it */
+	uint64_t passed_view; /* the last of them */
 };
 
 /* The handler cell of a heartbeat (common/dispatch.h), for a replica in `view`. */
@@ -109,8 +110,8 @@ enum { HEARTBEAT_CENSORED_PASSES = 3 };
 
 /*
  * A primary's batch is executed, and the oldest request has waited so long. A censor's load can
- * keep a slow replica too busy to seem alive, so the silence of backups shortens no view
- * once several have passed over one request.
+ * keep a slow replica too busy to seem alive. So once several views have passed over one request,
+ * the silence of backups shortens no view until the last such primary's next turn.
  */
 static inline void
 heartbeat_on_batch(struct heartbeat *h, const struct backoff *backoff, uint64_t waited_ns)
@@ -119,6 +120,7 @@ heartbeat_on_batch(struct heartbeat *h, const struct backoff *backoff, uint64_t 
 		h->passes = 0;
 	h->oldest_ns = h->me->now_ns - waited_ns;
 	h->passes += backoff->progress == 1;
+	h->passed_view = h->me->view;
 }
 
 /* The timeout of the present view under a single primary. `asked`: the views that replicas want. */
@@ -132,7 +134,8 @@ heartbeat_timeout_ns(const struct heartbeat *h, uint32_t doublings, struct colum
 		replica_set left = column_at_least(asked, me->view + 1);
 		replica_set willing = me->everybody & ~left & ~h->recovering;
 		heard &= set_has(willing, primary) && quorum_count(willing) >= me->quorum;
-		if (heard && h->passes >= HEARTBEAT_CENSORED_PASSES)
+		if (heard && h->passes >= HEARTBEAT_CENSORED_PASSES &&
+		    me->view - h->passed_view < me->config.replicas_count)
 			return me->config.view_timeout_ns << doublings;
 		if (!heartbeat_view_is_viable(h, replica_bit(primary), left))
 			doublings = HEARTBEAT_BACKOFF_FREE;

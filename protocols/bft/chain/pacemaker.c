@@ -30,6 +30,7 @@
 
 enum {
 	STARVED_TIMEOUTS = 2,
+	STARVED_ROTATIONS = 3,
 	PACES_PER_TIMEOUT = 4, /* usual views that a timeout must span, or any failure doubles it */
 	PACES_PER_SUSPECT = 4, /* what a suspect's view may take: so many usual ones, ... */
 	SUSPECTS_PART_MIN = 256, /* ... and no less than this part of a timeout */
@@ -111,13 +112,15 @@ patience(const struct chain *r, uint64_t view)
 	uint64_t whole_ns = r->me.config.view_timeout_ns;
 	if (r->backoff.doublings > HEARTBEAT_BACKOFF_FREE && !view_is_viable(r, view))
 		return whole_ns << HEARTBEAT_BACKOFF_FREE;
-	/* Blocks are committed again: a liar must not get an outage's timeout in each of its turns.
+	/* It grows anew after each commit, or a liar would get an outage's timeout in every turn.
 	 */
-	if (r->backoff.doublings > HEARTBEAT_BACKOFF_FREE &&
-	    r->failures <= 2u * r->me.config.faults && r->pace_ns != 0 &&
-	    !r->me.config.stable_leader)
-		return min_u64(whole_ns << r->backoff.doublings,
-		    max_u64(whole_ns << HEARTBEAT_BACKOFF_FREE, PACES_PER_TIMEOUT * r->pace_ns));
+	if (r->backoff.doublings > HEARTBEAT_BACKOFF_FREE && r->pace_ns != 0 &&
+	    !r->me.config.stable_leader) {
+		uint32_t excess = r->failures - min_u32(r->failures, 2U * r->me.config.faults);
+		uint64_t first_ns =
+		    max_u64(whole_ns << HEARTBEAT_BACKOFF_FREE, PACES_PER_TIMEOUT * r->pace_ns);
+		return min_u64(whole_ns << r->backoff.doublings, timer_doubled(first_ns, excess));
+	}
 	if (r->suspects == 0 || r->backoff.doublings > 0 || r->pace_ns == 0 ||
 	    r->me.config.stable_leader || r->barren > 2u * r->me.config.faults)
 		return whole_ns << r->backoff.doublings;
@@ -303,6 +306,16 @@ is_starved(const struct chain *r)
 	       !awaits_execution(r, pool_request(pool, pool->first - 1));
 }
 
+/* An outage ages requests too. Only several rotations with commits show that one is left out. */
+static bool
+starvation_lasts(struct chain *r)
+{
+	uint64_t rotation = r->view / r->me.config.replicas_count;
+	r->passes += rotation != r->passed_rotation && r->passes <= STARVED_ROTATIONS;
+	r->passed_rotation = rotation;
+	return r->passes > STARVED_ROTATIONS || r->me.config.stable_leader;
+}
+
 void
 pacemaker_on_commit(struct chain *r)
 {
@@ -310,7 +323,9 @@ pacemaker_on_commit(struct chain *r)
 	/* Liars may let only their own views succeed, and censor in those. */
 	bool starved = is_starved(r);
 	r->starved = starved && !r->me.config.stable_leader;
-	if (starved)
+	if (!starved)
+		r->passes = 0;
+	else if (starvation_lasts(r))
 		return;
 	uint64_t wanted = height_wanted(r);
 	if (wanted > r->wanted) {

@@ -282,9 +282,11 @@ struct chain {
 	uint32_t explained; /* ... those for which a client may be to blame */
 	uint32_t barren; /* views that ended with a TC since a commit that somebody waited for: */
 	uint64_t wanted; /* ... up to this height */
-	struct backoff backoff; /* its progress: commits since the last doubling */
-	uint64_t unserved;	/* 1 + `asked` when an own block with requests last failed */
-	bool starved;		/* leaders rotate, and the last commit left out an old request */
+	struct backoff backoff;	  /* its progress: commits since the last doubling */
+	uint64_t unserved;	  /* 1 + `asked` when an own block with requests last failed */
+	bool starved;		  /* leaders rotate, and the last commit left out an old request */
+	uint32_t passes;	  /* rotations of the leaders in which all commits did so */
+	uint64_t passed_rotation; /* the last of them */
 	uint64_t tick_at_ns;
 	uint64_t tick;
 	uint64_t tick_committed;

@@ -231,6 +231,16 @@ short_views_are_passes(void)
 			heartbeat_on_batch(&h, &(struct backoff){.progress = i}, 1);
 	}
 	CU_ASSERT_EQUAL(h.passes, HEARTBEAT_CENSORED_PASSES);
+	/* They excuse silent backups for one rotation only. This replica leads, and hears nobody.
+	 */
+	struct member me = *h.me;
+	uint64_t asked[4] = {0};
+	h.me = &me;
+	for (uint64_t rotation = 0; rotation < 2; rotation++) {
+		me.view = PEER + rotation * me.config.replicas_count;
+		CU_ASSERT_EQUAL(heartbeat_timeout_ns(&h, BACKOFF_DOUBLINGS_MAX, COLUMN(asked, 4)),
+		    me.config.view_timeout_ns * (rotation > 0 ? 2 : 64));
+	}
 }
 
 /* Stands for any trick by which a liar keeps the timeouts from growing. */

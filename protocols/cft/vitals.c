@@ -13,6 +13,7 @@ enum {
 	REMEASURE_PART = 4, /* of the view timeout: a lower latency barely prolongs an election */
 	SLOW_PART = 32,	    /* a disk that takes less of the view timeout is never slow */
 	DISK_PART = 16,	    /* of the view timeout, until a disk probe is repeated */
+	GAP_PART = 4,	    /* of the gap between a link's bursts: its least round trip */
 	DISK_PENDING_MAX = 16,
 	RESIGNATIONS_MAX = 8,
 };
@@ -120,8 +121,10 @@ vitals_latency_ns(const struct vitals *v)
 		const struct vitals_peer *peer = &v->peers[i];
 		/* A peer cannot answer while all its envelopes wait for its disk. */
 		uint64_t mute_ns = MUTE_WRITES * peer->disk_ns;
+		/* The last probe of a burst has hardly waited. */
+		uint64_t trip_ns = max_u64(peer->round_trip_ns, gaps_ns(&peer->gaps) / GAP_PART);
 		if (!peer->abstains && vitals_alive_ns(v, peer->answered_ns) + mute_ns > me->now_ns)
-			speeds[i] = ~(peer->round_trip_ns + peer->disk_ns);
+			speeds[i] = ~(trip_ns + peer->disk_ns);
 	}
 	speeds[me->config.self] = UINT64_MAX;
 	uint64_t speed = progress_reached(me, speeds, me->quorum, 0);

@@ -153,8 +153,11 @@ message_relay(const struct message *m, replica_set to, struct outbox *out)
  * The first relay may be lost, or have gone to a former leader. The pause keeps a request from
  * bouncing between two replicas that take each other for the leader.
  *
- * The copy that is kept may have damaged MACs for others. So the retry itself is relayed: to the
- * leader, or to all where there is none to remind. If a liar may have sent it, only after a while.
+ * The copy that is kept may have damaged MACs for others. So the retry itself is relayed; if a liar
+ * may have sent it, only after a while.
+ *
+ * Where there is no leader to remind, the retry of any overdue request goes to all. That depends on
+ * no state of the protocol, since this replica may be lagging, or the cluster busy with others.
  */
 static void
 request_repeated(
@@ -168,7 +171,7 @@ request_repeated(
 	bool fragile = kept->proof == PROOF_VECTOR && kept->seq == m->header->seq;
 	q->repeated = true;
 	if (!q->reminds || orderer == 0) {
-		if (fragile && q->me->config.byzantine && member_others(q->me) != 0 &&
+		if (q->me->config.byzantine && member_others(q->me) != 0 &&
 		    now_ns - c->arrived_ns > 2 * timeout_ns &&
 		    now_ns - q->retry_ns >= timeout_ns / 2) {
 			c->relayed_ns = q->retry_ns = now_ns;

@@ -112,10 +112,10 @@ minbft_budget_on_change(struct minbft *r)
 	for (replica_set left = member_others(&r->me); left != 0; left &= left - 1) {
 		struct peer *p = &r->peers[set_first(left)];
 		uint32_t pause = pause_doublings(r, set_first(left));
-		if (p->patience == 0)
-			p->patient_ns = r->me.now_ns;
 		uint64_t due_ns = timer_doubled(r->me.config.view_timeout_ns, p->patience);
 		bool grows = p->patience == 0 || r->me.now_ns - p->patient_ns >= due_ns;
+		if (grows)
+			p->patient_ns = r->me.now_ns;
 		p->patience = pause != 0 ? min_u32(p->patience + grows, pause + PAUSE_MARGIN) : 0;
 		r->patience = max_u32(r->patience, p->patience);
 	}

@@ -336,8 +336,13 @@ minbft_order_on_executed(struct minbft *r, const struct executed *e, struct outb
 void
 minbft_order_on_state(struct minbft *r, const struct moved *moved, struct outbox *out)
 {
-	if (r->checkpoints.fetching != 0)
-		requests_excuse(&r->requests, r->checkpoints.fetching_ns);
+	if (r->checkpoints.fetching != 0) {
+		uint64_t oldest_ns = r->me.now_ns - requests_waited_ns(&r->requests);
+		if (!minbft_is_starved(r))
+			requests_excuse(&r->requests, r->checkpoints.fetching_ns);
+		r->outlasted = oldest_ns == r->oldest_ns ? r->outlasted + 1 : 1;
+		r->oldest_ns = oldest_ns;
+	}
 	checkpoints_on_state(&r->checkpoints, moved);
 	r->executed = moved->seq;
 	r->delivered = moved->seq;

@@ -232,6 +232,9 @@ struct minbft {
 	uint32_t views_failed; /* own VIEW-CHANGEs for views above `floor` */
 	uint32_t patience;     /* the highest of the peers' */
 
+	uint64_t oldest_ns; /* when the oldest request came, as of the last state transfer */
+	uint32_t outlasted; /* transfers that it has outlasted in this view */
+
 	/* Timers. */
 	uint64_t asked; /* the view that this replica asks for; at most said.change: none */
 	uint64_t progress_ns;
@@ -315,6 +318,14 @@ static inline bool
 minbft_is_outrun(const struct minbft *r)
 {
 	return minbft_outruns(r, r->executed);
+}
+
+/* A view change needs every correct replica, so a censor must not keep one busy with transfers. */
+static inline bool
+minbft_is_starved(const struct minbft *r)
+{
+	return minbft_active(r) && r->outlasted >= 2 && r->requests.pool.count > 0 &&
+	       r->oldest_ns == r->me.now_ns - requests_waited_ns(&r->requests);
 }
 
 static inline bool

@@ -116,7 +116,8 @@ minbft_view_deadline(const struct minbft *r)
 {
 	const struct track *primary = &r->streams[minbft_primary(r, r->said.view)].at;
 	uint64_t at_ns = TIME_NEVER;
-	if (r->silent || r->checkpoints.moving || r->asked > r->said.change)
+	bool excused = r->checkpoints.moving && !minbft_is_starved(r);
+	if (r->silent || excused || r->asked > r->said.change)
 		return TIME_NEVER;
 	if (r->isolated && !minbft_budget_affords_futility(r))
 		return TIME_NEVER;
@@ -379,6 +380,7 @@ view_begin(struct minbft *r)
 	r->requests.head_ns = r->me.now_ns;
 	r->backoff.progress = 0;
 	r->drained_ns = 0;
+	r->outlasted = 0;
 	r->figures.new_views++;
 	minbft_order_requeue(r);
 }

@@ -35,7 +35,7 @@ replica_hinder(struct drawer *d, replica_set replica)
 {
 	enum fault_kind kind = PICK(&d->random, FAULT_SLOW, FAULT_JITTER, FAULT_BURSTS);
 	uint64_t amount = PICK(&d->random, 1, 2, 4, 7, 12, 24) * d->timeout_ns / 8;
-	if (d->model->durable && chance(d, 30))
+	if (d->model->durable && chance(d, 20))
 		link_add(d, FAULT_SLOW_DISK, replica, 0, amount);
 	else if (chance(d, 20))
 		link_add(d, kind, some_of(d, d->all), some_of(d, d->all), amount);
@@ -63,10 +63,16 @@ mishap_add(struct drawer *d, replica_set client, replica_set replica)
 	add(d, f);
 }
 
-/* They can also ignore what some peers say, or be as late as they like. */
+/* They can also be early or late, ignore some peers, and show one victim a second face. */
 static void
 liars_draw(struct drawer *d, replica_set client)
 {
+	if (chance(d, 30))
+		link_add(d, FAULT_CLOCK_RATE, d->liars, 0, PICK(&d->random, 2048, 8192));
+	if (twins_of(d) != 0) {
+		link_add(d, FAULT_ONE_WAY, twins_of(d), d->all & ~one_of(d, d->replicas), 0);
+		link_add(d, FAULT_UNHEARD, twins_of(d), d->all, below(d, UINT32_MAX));
+	}
 	if (chance(d, 50)) {
 		search_persistent_lies_draw(d);
 		return;
@@ -86,7 +92,7 @@ search_fairness_ending(struct drawer *d, bool liars_go_on)
 {
 	replica_set replica = one_of(d, d->replicas & ~d->liars);
 	replica_set client = one_of(d, d->clients);
-	replica_set dead = twins_of(d) | (liars_go_on ? 0 : d->liars);
+	replica_set dead = liars_go_on ? 0 : d->liars | twins_of(d);
 	if (d->liars == 0 && chance(d, 30))
 		dead = one_of(d, d->replicas & ~replica);
 	search_earlier_faults_end(d);
@@ -105,7 +111,7 @@ search_fairness_ending(struct drawer *d, bool liars_go_on)
 		    some_of(d, d->replicas), FAULT_VECTORS_ONLY);
 	if (chance(d, 80))
 		client_hinder(d, client, replica);
-	if (chance(d, 50))
+	for (uint32_t left = PICK(&d->random, 0, 0, 1, 1, 3); left > 0; left--)
 		replica_hinder(d, chance(d, 70) ? replica : one_of(d, d->replicas));
 	if (chance(d, 50))
 		mishap_add(d, client, replica);
@@ -114,6 +120,7 @@ search_fairness_ending(struct drawer *d, bool liars_go_on)
 		   .to = client,
 		   .amount = 1 + below(d, ANSWERS_MAX)});
 	/* The service bound allows a liar one long turn, not one in each instance. */
-	if (d->liars != 0 && d->sim->options.instances > 1)
-		lasting_add(d, (struct fault){.kind = FAULT_CRASH, .from = d->liars});
+	dead = twins_of(d) | (d->sim->options.instances > 1 ? d->liars : 0);
+	if (dead != 0)
+		lasting_add(d, (struct fault){.kind = FAULT_CRASH, .from = dead});
 }

@@ -136,9 +136,8 @@ is_reply(const struct sim *sim, const struct sim_passage *passage)
 }
 
 /*
- * A client node that reaches one replica gets its links back if it has waited long for reasons that
- * no protocol can help: the load outpaces that replica's state transfer, or the replica has
- * answered, and the client needs replies that it has missed.
+ * A client node that reaches one replica gets its links back if it has waited long for replies that
+ * this one cannot give: those of others, or its own while the load outpaces its state transfer.
  */
 static void
 confinement_follow(struct sim *sim, const struct sim_passage *passage)
@@ -149,7 +148,10 @@ confinement_follow(struct sim *sim, const struct sim_passage *passage)
 	const struct message_header *h = (const void *)passage->packet->data;
 	bool answers = sim->config->protocol.byzantine && is_reply(sim, passage) &&
 		       set_has(load->to, passage->to) && h->instance == play.awaited_client;
-	if (!answers && !sim->nodes[passage->from].replica->transfer.active)
+	const struct oracle_slot *slot = &sim->oracle.slots[play.awaited_client];
+	bool outpaced = sim->nodes[passage->from].replica->transfer.active &&
+			(slot->executed >= slot->count || sim_recovers(sim));
+	if (!answers && !outpaced)
 		return;
 	for (uint32_t i = 0; i < sim->active_count; i++) {
 		const struct fault *f = &sim->schedule.list[sim->active[i]];
@@ -570,14 +572,16 @@ answers_await(struct sim *sim, uint64_t count)
 	return sim_answers_count(sim) >= count;
 }
 
-/* The oracle does not see an answer whose result is lost. */
+/* The oracle does not see an answer whose result is lost. At full load the next request shows it.
+ */
 static bool
 client_waits(const struct sim *sim, uint32_t index, uint32_t operation)
 {
 	const struct oracle_slot *slot = &sim->oracle.slots[index];
 	const struct client *client =
 	    sim->nodes[sim->replicas_count + sim->slot_clients[index]].client;
-	return !slot->faulty && operation > 0 && client->counters.lost == 0 &&
+	bool lost = play.full_load != NULL ? slot->count > operation : client->counters.lost > 0;
+	return !slot->faulty && operation > 0 && !lost &&
 	       (slot->count < operation || !slot->list[operation - 1].answered);
 }
 

@@ -241,7 +241,9 @@ pacemaker_enter(struct chain *r, bool failed, struct outbox *out)
 			watch_begin(&r->watch);
 	}
 	/* With short timeouts, blocks could get their QCs for ever and never be committed. */
-	if (has_final_votes(r) || fears_tail_fork(r))
+	bool stalled =
+	    !config->stable_leader && r->view > r->decided.view + 2ULL * config->replicas_count;
+	if (has_final_votes(r) || fears_tail_fork(r) || stalled)
 		failed |= r->given_up >= r->view && r->high.head.view >= r->view;
 	if (has_final_votes(r)) {
 		const struct first *own = &r->firsts[r->view % CHAIN_FIRSTS];

@@ -130,8 +130,7 @@ propose_on_request(struct chain *r, const struct message *m, struct outbox *out)
 	const struct pool *pool = &r->requests.pool;
 	uint32_t before = pool->last;
 	requests_take(&r->requests, m, to, out);
-	/* Under a busy stable leader no view is stuck, and the own turn never comes. */
-	bool late = r->stuck_ticks > 2 * CHAIN_TICKS_PER_TIMEOUT || pacemaker_tenure_is_over(r);
+	bool late = r->stuck_ticks > 2 * CHAIN_TICKS_PER_TIMEOUT;
 	if (late && RULE(CHAIN_WAITS_ALONE) && request_spread(r, m->header->sender, out))
 		return;
 	bool kept = pool->last != before && pool->last != 0;

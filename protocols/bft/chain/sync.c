@@ -556,9 +556,6 @@ view_repair(struct chain *r, struct outbox *out)
 {
 	bool due = (r->stuck_ticks & (r->stuck_ticks - 1)) == 0 ||
 		   r->stuck_ticks % CHAIN_TICKS_PER_TIMEOUT == 0;
-	/* A busy chain has no such view, and the own turns may all fail. */
-	if (r->starved && !has_lanes(r) && r->stuck_ticks < STUCK_TICKS)
-		(void)requests_spread(&r->requests, out);
 	if (r->stuck_ticks < STUCK_TICKS || !due)
 		return;
 	uint32_t large = out->large_count;

@@ -41,7 +41,8 @@ test('hotstuff_interval_of_one', sim_here,
   suite: ['sim', 'simulated'], timeout: 300, env: untouched)
 
 # A proposal or a heartbeat that waits for a slow disk is not lost.
-foreach name : ['slow_disks', 'slow_relay', 'slow_room', 'slow_siblings', 'slow_voter']
+foreach name : ['hasty_voter', 'lagging_relay',
+  'slow_disks', 'slow_relay', 'slow_room', 'slow_siblings', 'slow_voter']
   test('hotstuff_' + name, sim_here, args: ['--replay', files(name + '.schedule')],
     suite: ['sim', 'simulated'], timeout: 300, env: untouched)
 endforeach

@@ -117,7 +117,25 @@ feigned_pause_is_bounded(void)
 	free(r);
 }
 
+/* Likewise, but the first of those views serves for long. */
+static void
+calm_earns_no_patience(void)
+{
+	struct minbft *r = ignored_open(0);
+	r->streams[SELF].at.counter = 0;
+	for (uint32_t i = 0; i < 144; i++)
+		change_add(r, 1);
+	r->me.now_ns += 1000000ULL * TIMEOUT_NS;
+	for (uint32_t i = 0; i < 30; i++) {
+		r->me.now_ns += TIMEOUT_NS;
+		minbft_budget_on_change(r);
+	}
+	CU_ASSERT_TRUE(minbft_budget_wait_ns(r, minbft_budget_doublings(r)) <= 64ULL * TIMEOUT_NS);
+	free(r);
+}
+
 static const struct unit_story stories[] = {
+    {"calm earns no patience", calm_earns_no_patience},
     {"a feigned pause is bounded", feigned_pause_is_bounded},
     {"votes only as a member", votes_only_as_a_member},
     {"checkpoints cover earlier members", checkpoints_cover_the_members_of_earlier_views},

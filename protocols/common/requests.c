@@ -238,14 +238,14 @@ cell_take(struct requests *q, const struct client_state *c, const struct message
 }
 
 /*
- * Requests that are authentic only here could fill the pool for good. Others are then relayed
- * without a cell, at a bounded rate, since two replicas may take each other for the orderer.
+ * Requests that are authentic only here, or that a laggard never sees executed, could fill the pool
+ * for good. Others are then relayed without a cell, at a bounded rate, since they may come back.
  */
 static void
 overflow_relay(struct requests *q, const struct message *m, replica_set orderer, struct outbox *out)
 {
 	uint64_t timeout_ns = q->me->config.view_timeout_ns;
-	replica_set to = orderer & member_others(q->me);
+	replica_set to = (orderer != 0 ? orderer : q->me->everybody) & member_others(q->me);
 	if (to == 0 || q->me->now_ns - q->head_ns <= timeout_ns ||
 	    q->me->now_ns - q->overflow_ns < timeout_ns / REQUESTS_RELAY_PART)
 		return;

@@ -47,10 +47,14 @@ static struct play {
 	const struct fault *full_load; /* that is being played; NULL: none */
 	uint64_t confined_ns;	       /* until then, the awaited client's links stay as they are */
 	uint32_t awaited_client;
-	uint32_t played;	      /* faults of sim->cued */
-	uint32_t awaited;	      /* enum fault_cue; CUES_COUNT: none, or it was given */
-	uint16_t actor;		      /* the replica that gave the last cue */
-	uint16_t peer;		      /* the receiver, if that cue was a message between replicas */
+	struct {
+		uint64_t timestamp;
+		uint32_t operation;
+	} replied[SIM_SLOTS_MAX]; /* each client's last request that some replica has answered */
+	uint32_t played;	  /* faults of sim->cued */
+	uint32_t awaited;	  /* enum fault_cue; CUES_COUNT: none, or it was given */
+	uint16_t actor;		  /* the replica that gave the last cue */
+	uint16_t peer;		  /* the receiver, if that cue was a message between replicas */
 	uint32_t sent[UINT8_MAX + 1]; /* messages of each type */
 	struct seen seen[SIM_DRAWN_REPLICAS_MAX];
 } play;
@@ -135,6 +139,19 @@ is_reply(const struct sim *sim, const struct sim_passage *passage)
 		   type == BFT_REPLY_DIGEST);
 }
 
+/* A segment does not tell which request it answers. */
+static void
+reply_note(const struct sim *sim, const struct message_header *h)
+{
+	bool whole = h->type != MESSAGE_SEGMENT;
+	if (h->instance >= sim->options.clients ||
+	    (whole && h->seq <= play.replied[h->instance].timestamp))
+		return;
+	if (whole)
+		play.replied[h->instance].timestamp = h->seq;
+	play.replied[h->instance].operation = sim->oracle.slots[h->instance].count;
+}
+
 /*
  * A client node that reaches one replica gets its links back if it has waited long for replies that
  * this one cannot give: those of others, or its own while the load outpaces its state transfer.
@@ -143,14 +160,17 @@ static void
 confinement_follow(struct sim *sim, const struct sim_passage *passage)
 {
 	const struct fault *load = play.full_load;
+	const struct message_header *h = (const void *)passage->packet->data;
+	if (is_reply(sim, passage) && !set_has(sim->liars, sim->nodes[passage->from].identity))
+		reply_note(sim, h);
 	if (!set_has(load->from, passage->from) || sim->now_ns < play.confined_ns)
 		return;
-	const struct message_header *h = (const void *)passage->packet->data;
 	bool answers = sim->config->protocol.byzantine && is_reply(sim, passage) &&
 		       set_has(load->to, passage->to) && h->instance == play.awaited_client;
 	const struct oracle_slot *slot = &sim->oracle.slots[play.awaited_client];
-	bool outpaced = sim->nodes[passage->from].replica->transfer.active &&
-			(slot->executed >= slot->count || sim_recovers(sim));
+	bool outpaced =
+	    sim->nodes[passage->from].replica->transfer.active &&
+	    (play.replied[play.awaited_client].operation == slot->count || sim_recovers(sim));
 	if (!answers && !outpaced)
 		return;
 	for (uint32_t i = 0; i < sim->active_count; i++) {

@@ -60,6 +60,7 @@ evicted_relay(void)
 	    .instances_count = 1,
 	    .slots_count = CLIENTS,
 	    .held_max = 1,
+	    .view_timeout_ns = TIMEOUT_NS,
 	    .request_proof = PROOF_VECTOR,
 	    .request_size_max = sizeof(struct message_header),
 	    .batch_size_max = MEMORY_SIZE};

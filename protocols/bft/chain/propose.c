@@ -129,6 +129,8 @@ propose_on_request(struct chain *r, const struct message *m, struct outbox *out)
 	replica_set to = is_known_to_all(r, m->header) ? 0 : orderer(r);
 	const struct pool *pool = &r->requests.pool;
 	uint32_t before = pool->last;
+	if (!RULE(CHAIN_WAITS_ALONE))
+		r->requests.retry_ns = r->me.now_ns;
 	requests_take(&r->requests, m, to, out);
 	bool late = r->stuck_ticks > 2 * CHAIN_TICKS_PER_TIMEOUT;
 	if (late && RULE(CHAIN_WAITS_ALONE) && request_spread(r, m->header->sender, out))

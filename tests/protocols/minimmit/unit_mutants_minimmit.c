@@ -106,6 +106,7 @@ static const struct scenario halves = {
     .id = "Y05",
     .story = "two halves each build a chain of notarized blocks, and meet again",
     .mode = "minimmit",
+    .views_max = 4, /* the other half's three leaders are suspects until each has had a good turn */
     .rules =
 	{
 	    {.from = 0x07, .to = 0x38, .at_ns = 100 * MS, .act = SCENARIO_DROP},

@@ -171,8 +171,9 @@ minbft_repair_tick(struct minbft *r, struct outbox *out)
 		checkpoints_catch_up(&r->checkpoints, out);
 	minbft_checkpoint_expire(r, out);
 	bodies_fetch(r, true, out);
+	/* Nothing follows a VIEW-CHANGE, so its loss leaves no gap. */
 	r->advancing = (patient || (r->executed != r->tick_executed && !streams_wait(r))) &&
-		       minbft_active(r) && !r->status;
+		       minbft_active(r) && !r->status && r->asked <= r->said.change;
 	r->tick_executed = r->executed;
 	r->status |= (waits && !moved) || streams_wait(r) ||
 		     r->me.now_ns - r->status_ns >= TICKS_IDLE * r->tick_ns;

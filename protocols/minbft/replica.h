@@ -324,7 +324,8 @@ minbft_is_outrun(const struct minbft *r)
 static inline bool
 minbft_is_starved(const struct minbft *r)
 {
-	return minbft_active(r) && r->outlasted >= 2 && r->requests.pool.count > 0 &&
+	bool begun = minbft_active(r) || r->said.change <= r->stable.covered->view;
+	return begun && r->outlasted >= 2 && r->requests.pool.count > 0 &&
 	       r->oldest_ns == r->me.now_ns - requests_waited_ns(&r->requests);
 }
 

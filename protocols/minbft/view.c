@@ -110,6 +110,13 @@ is_resigned(const struct minbft *r)
 	return resignation_ends(&r->heartbeat.resignation, &r->me, r->said.change);
 }
 
+/* A replica that never reaches the stable checkpoint learns the view only from its proof. */
+static uint64_t
+view_next(const struct minbft *r)
+{
+	return max_u64(r->said.change, minbft_is_starved(r) ? r->stable.covered->view : 0) + 1;
+}
+
 /* Batches of this view wait, or requests, or all for a NEW-VIEW. */
 uint64_t
 minbft_view_deadline(const struct minbft *r)
@@ -123,7 +130,7 @@ minbft_view_deadline(const struct minbft *r)
 		return TIME_NEVER;
 	if (is_resigned(r))
 		return 0;
-	if (!minbft_active(r))
+	if (!minbft_active(r) && !minbft_is_starved(r))
 		return r->full_ns == 0 ? TIME_NEVER : r->full_ns + timeout_ns(r);
 	if (r->requests.pool.count > 0)
 		at_ns = r->requests.head_ns + timeout_ns(r);
@@ -144,7 +151,7 @@ minbft_view_on_timer(struct minbft *r, struct outbox *out)
 		r->news = true;
 		return;
 	}
-	r->asked = r->said.change + 1;
+	r->asked = view_next(r);
 	/* The tolerated age of a batch grows with the doublings. */
 	backoff_on_failure(&r->backoff, r->futile && !r->untimely ? 1 : BACKOFF_DOUBLINGS_MAX);
 	outbox_note(out,
@@ -166,7 +173,7 @@ minbft_view_tick(struct minbft *r, struct outbox *out)
 	r->asked = 0;
 	if (minbft_view_deadline(r) > r->me.now_ns + timeout_ns(r) / 2)
 		return;
-	r->asked = asked;
+	r->asked = max_u64(asked, view_next(r));
 	request_send(r, out);
 }
 
@@ -207,6 +214,7 @@ view_leave(struct minbft *r, struct outbox *out)
 	minbft_budget_on_change(r);
 	r->full_ns = 0;
 	r->premature = 0;
+	r->outlasted = 0;
 	r->figures.view_changes++;
 	minbft_stream_say(r, MINBFT_VIEW_CHANGE, wanted, NULL, out);
 	return true;

@@ -234,6 +234,20 @@ heartbeat_disk_wait_ns(const struct heartbeat *h)
 	return SILENCE_WRITES * heartbeat_disk_ns(h);
 }
 
+bool
+heartbeat_disks_may_hide_quorum(const struct heartbeat *h, replica_set among)
+{
+	const struct protocol_config *config = &h->me->config;
+	replica_set slow = 0;
+	for (uint32_t i = 0; i < config->replicas_count; i++) {
+		bool unknown = config->durable && i != config->self && h->heard_ns[i] == 0;
+		if (unknown || h->disk_ns[i] > config->view_timeout_ns / SLOW_PART)
+			slow |= replica_bit(i);
+	}
+	replica_set present = slow | h->heard | replica_bit(config->self);
+	return slow != 0 && quorum_count(present & among) >= h->me->quorum;
+}
+
 /* Its heartbeats may wait for a disk that is slower than this replica's. */
 static bool
 disk_explains_silence(const struct heartbeat *h, uint32_t replica)

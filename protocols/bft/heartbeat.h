@@ -87,6 +87,9 @@ uint64_t heartbeat_disk_ns(const struct heartbeat *h);
  */
 uint64_t heartbeat_disk_wait_ns(const struct heartbeat *h);
 
+/* Is some disk slow, and is there a quorum `among` those that are heard or have such a disk? */
+bool heartbeat_disks_may_hide_quorum(const struct heartbeat *h, replica_set among);
+
 /* Should a message to oneself have come back by now, even from behind the disk? */
 static inline bool
 heartbeat_own_is_lost(const struct heartbeat *h, uint64_t sent_ns)
@@ -111,7 +114,7 @@ enum { HEARTBEAT_CENSORED_PASSES = 3 };
 /*
  * A primary's batch is executed, and the oldest request has waited so long. A censor's load can
  * keep a slow replica too busy to seem alive. So once several views have passed over one request,
- * the silence of backups shortens no view until the last such primary's next turn.
+ * the silence of slow backups shortens no view until the last such primary's next turn.
  */
 static inline void
 heartbeat_on_batch(struct heartbeat *h, const struct backoff *backoff, uint64_t waited_ns)
@@ -133,9 +136,10 @@ heartbeat_timeout_ns(const struct heartbeat *h, uint32_t doublings, struct colum
 		bool heard = primary == me->config.self || set_has(h->heard, primary);
 		replica_set left = column_at_least(asked, me->view + 1);
 		replica_set willing = me->everybody & ~left & ~h->recovering;
-		heard &= set_has(willing, primary) && quorum_count(willing) >= me->quorum;
+		heard &= set_has(willing, primary);
 		if (heard && h->passes >= HEARTBEAT_CENSORED_PASSES &&
-		    me->view - h->passed_view < me->config.replicas_count)
+		    me->view - h->passed_view < me->config.replicas_count &&
+		    heartbeat_disks_may_hide_quorum(h, willing))
 			return me->config.view_timeout_ns << doublings;
 		if (!heartbeat_view_is_viable(h, replica_bit(primary), left))
 			doublings = HEARTBEAT_BACKOFF_FREE;

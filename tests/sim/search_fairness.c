@@ -96,12 +96,15 @@ search_fairness_ending(struct drawer *d, bool liars_go_on)
 	if (d->liars == 0 && chance(d, 30))
 		dead = one_of(d, d->replicas & ~replica);
 	search_earlier_faults_end(d);
+	if (liars_go_on && d->liars != 0 && !d->model->rotates && chance(d, 70))
+		link_add(d, FAULT_LEADER, d->liars, d->liars | twins_of(d), 0);
 	/* A client that has missed replies must be able to ask for them again. */
 	step_now(d, STEPS_COUNT);
 	if (dead != 0)
 		lasting_add(d, (struct fault){.kind = FAULT_CRASH, .from = dead});
 	/* On a faster network, a timeout at full load would cost too many events. */
-	link_add(d, FAULT_SLOW, d->all, d->all, d->timeout_ns / PICK(&d->random, 3, 8, 16, 16, 32));
+	link_add(
+	    d, FAULT_SLOW, d->all, d->all, d->timeout_ns / PICK(&d->random, 3, 8, 16, 32, 128));
 	add(d, (struct fault){.kind = FAULT_FULL_LOAD, .amount = 1});
 	step_now(d, STEPS_COUNT);
 	if (liars_go_on && d->liars != 0)
@@ -109,7 +112,7 @@ search_fairness_ending(struct drawer *d, bool liars_go_on)
 	if (d->clients_lie && chance(d, 70))
 		link_add(d, FAULT_PARTIAL_VECTOR, replica_bit(set_last(d->clients)),
 		    some_of(d, d->replicas), FAULT_VECTORS_ONLY);
-	if (chance(d, 80))
+	if (chance(d, liars_go_on ? 40 : 80))
 		client_hinder(d, client, replica);
 	for (uint32_t left = PICK(&d->random, 0, 0, 1, 1, 3); left > 0; left--)
 		replica_hinder(d, chance(d, 70) ? replica : one_of(d, d->replicas));

@@ -324,11 +324,12 @@ remind(struct vr *r, struct outbox *out)
 	/* While commits are late, copies would lengthen the log until no view change can move it.
 	 */
 	sequenced &= r->log.last == r->log.committed || r->reminded <= r->log.committed;
-	if (sequenced && r->active && r->requests.pool.count > 0)
-		r->reminded = r->log.committed + 1;
+	uint32_t sends = out->sends_count;
 	if (r->active)
 		requests_remind(
 		    &r->requests, sequenced ? r->hooks.sequencer(r) : vr_orderer(r), out);
+	if (sequenced && out->sends_count > sends)
+		r->reminded = r->log.committed + 1;
 }
 
 void

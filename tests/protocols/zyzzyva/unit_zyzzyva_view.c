@@ -679,7 +679,7 @@ censors_ease_no_timeout(void)
 	CU_ASSERT_EQUAL(doublings_after_batches(true), 1);
 }
 
-/* Each view passes the request over. Its primary is heard, but no quorum is. */
+/* Each view passes the request over. Its primary is heard, but the slow backups are not. */
 static void
 passes_keep_views_long(void)
 {
@@ -697,6 +697,8 @@ passes_keep_views_long(void)
 	}
 	uint64_t last = rig.r->me.view;
 	uint64_t timeout_ns = rig.config.view_timeout_ns;
+	for (uint32_t i = 0; i < rig.config.replicas_count; i++)
+		rig.r->heartbeat.disk_ns[i] = i == rig.config.self ? 0 : timeout_ns;
 	CU_ASSERT_EQUAL(word_comes((uint16_t)last, ZYZZYVA_HEARTBEAT, 1 << 8, 0), STEPPED);
 	CU_ASSERT_EQUAL(leave_deadline(rig.r) - rig.now_ns, timeout_ns << HEARTBEAT_BACKOFF_FREE);
 	grow(last, last + 1, last + 1);

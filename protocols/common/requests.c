@@ -149,6 +149,20 @@ message_relay(const struct message *m, replica_set to, struct outbox *out)
 	send->flags = SEND_SEALED;
 }
 
+/* A leaky bucket: in an outage all requests are overdue. One large request fills it. */
+static bool
+broadcast_admit(struct requests *q, uint32_t size)
+{
+	uint64_t depth_ns = q->me->config.view_timeout_ns / 2;
+	uint64_t empty_ns =
+	    max_u64(q->retry_ns, q->me->now_ns) +
+	    (size <= POOL_SMALL_SIZE ? depth_ns / REQUESTS_BROADCASTS_MAX : depth_ns);
+	if (empty_ns > q->me->now_ns + depth_ns)
+		return false;
+	q->retry_ns = empty_ns;
+	return true;
+}
+
 /*
  * The first relay may be lost, or have gone to a former leader. The pause keeps a request from
  * bouncing between two replicas that take each other for the leader.
@@ -173,8 +187,9 @@ request_repeated(
 	if (!q->reminds || orderer == 0) {
 		if (q->me->config.byzantine && member_others(q->me) != 0 &&
 		    now_ns - c->arrived_ns > 2 * timeout_ns &&
-		    now_ns - q->retry_ns >= timeout_ns / 2) {
-			c->relayed_ns = q->retry_ns = now_ns;
+		    now_ns - c->relayed_ns >= timeout_ns / 2 &&
+		    broadcast_admit(q, m->header->size)) {
+			c->relayed_ns = now_ns;
 			message_relay(m, member_others(q->me), out);
 		}
 		return;
@@ -246,6 +261,9 @@ overflow_relay(struct requests *q, const struct message *m, replica_set orderer,
 {
 	uint64_t timeout_ns = q->me->config.view_timeout_ns;
 	replica_set to = (orderer != 0 ? orderer : q->me->everybody) & member_others(q->me);
+	/* The others have this one. If not, its client retries. */
+	if (orderer == 0 && (m->header->view & BFT_TO_ALL) != 0)
+		return;
 	if (to == 0 || q->me->now_ns - q->head_ns <= timeout_ns ||
 	    q->me->now_ns - q->overflow_ns < timeout_ns / REQUESTS_RELAY_PART)
 		return;

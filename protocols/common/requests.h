@@ -30,10 +30,11 @@ enum {
 	REQUESTS_HALF_SIZE_MIN = 32 << 10,  /* a smaller half is not worth its votes */
 	REQUESTS_HALF_SIZE_MAX = 224 << 10, /* a larger one and its copy outgrow the L2 cache */
 	REQUESTS_CROWD_BATCHES = 16,	    /* of ours, among which clients are counted */
-	REQUESTS_RELAPSES_MAX = 7,  /* relapses that are told apart: 4 to that power as many */
-	REQUESTS_REMIND_PART = 4,   /* of the view's timeout: the oldest is relayed again then */
-	REQUESTS_RELAY_PART = 8,    /* of that timeout: the pause before a retry is relayed */
-	REQUESTS_LATE_TIMEOUTS = 4, /* of the view, that a batch may be on its way */
+	REQUESTS_RELAPSES_MAX = 7,    /* relapses that are told apart: 4 to that power as many */
+	REQUESTS_REMIND_PART = 4,     /* of the view's timeout: the oldest is relayed again then */
+	REQUESTS_RELAY_PART = 8,      /* of that timeout: the pause before a retry is relayed */
+	REQUESTS_BROADCASTS_MAX = 64, /* retries that are relayed to all in half of it */
+	REQUESTS_LATE_TIMEOUTS = 4,   /* of the view, that a batch may be on its way */
 };
 
 /* A client slot. */
@@ -72,7 +73,7 @@ struct requests {
 	uint64_t written_ns;   /* when the last batch with requests was written; 0: none was */
 	uint64_t overflow_ns;  /* when a request was last relayed without a cell */
 	uint64_t spread_ns;    /* when requests_spread() last relayed one */
-	uint64_t retry_ns;     /* when a retry was last relayed to all */
+	uint64_t retry_ns;     /* when the bucket of retries that were relayed to all is empty */
 	uint64_t executed_seq; /* of the last batch of replies_send(); 0: not told */
 	uint64_t batch_mark;
 	/* A restart forgets who has to sign. Until this time, any client may. */

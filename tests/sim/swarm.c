@@ -636,6 +636,13 @@ full_load_judge(struct sim *sim, const struct fault *f)
 	if (sim->steps.quiet || play.reached != 0 ||
 	    (f->from & (~sim->core | sim->service.impaired)) != 0)
 		return;
+	/* Liars may be deaf only if they have been admitted among the f faulty replicas. */
+	for (uint32_t i = 0; i < sim->active_count; i++) {
+		const struct fault *other = &sim->schedule.list[sim->active[i]];
+		if (other->kind == FAULT_UNHEARD && (other->to & ~sim->liars) == 0 &&
+		    (other->to & ~sim->steps.lost) != 0)
+			return;
+	}
 	trace_note(sim, "all clients ask without a pause");
 	sim->steps_max += (uint64_t)ADAPT_TIMEOUTS * STEP_EVENTS;
 	ask(sim, UINT32_MAX);

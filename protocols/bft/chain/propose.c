@@ -130,8 +130,12 @@ propose_on_request(struct chain *r, const struct message *m, struct outbox *out)
 	const struct pool *pool = &r->requests.pool;
 	uint32_t before = pool->last;
 	if (!RULE(CHAIN_WAITS_ALONE))
-		r->requests.retry_ns = r->me.now_ns;
+		r->requests.retry_ns = r->me.now_ns + r->me.config.view_timeout_ns;
+	uint32_t large = out->large_count;
 	requests_take(&r->requests, m, to, out);
+	/* A step has room for one large message. */
+	if (out->large_count != large)
+		return;
 	bool late = r->stuck_ticks > 2 * CHAIN_TICKS_PER_TIMEOUT;
 	if (late && RULE(CHAIN_WAITS_ALONE) && request_spread(r, m->header->sender, out))
 		return;

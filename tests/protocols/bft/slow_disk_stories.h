@@ -241,6 +241,15 @@ short_views_are_passes(void)
 		CU_ASSERT_EQUAL(heartbeat_timeout_ns(&h, BACKOFF_DOUBLINGS_MAX, COLUMN(asked, 4)),
 		    me.config.view_timeout_ns * (rotation > 0 ? 2 : 64));
 	}
+	/* And only those whose disks may be slow. */
+	me.view = PEER;
+	for (uint32_t i = 0; i < 4; i++)
+		h.heard_ns[i] = 1;
+	for (uint32_t slow = 0; slow < 3; slow++) {
+		CU_ASSERT_EQUAL(heartbeat_timeout_ns(&h, BACKOFF_DOUBLINGS_MAX, COLUMN(asked, 4)),
+		    me.config.view_timeout_ns * (slow < 2 ? 2 : 64));
+		h.disk_ns[(PEER + 1 + slow) % 4] = WRITE_NS;
+	}
 }
 
 /* Stands for any trick by which a liar keeps the timeouts from growing. */

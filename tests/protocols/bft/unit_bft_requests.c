@@ -16,7 +16,7 @@ enum {
 	ENVELOPE_SIZE = 2048,
 	ENVELOPES = 8,
 	CLIENT = 5,
-	TIMEOUT_NS = 1000,
+	TIMEOUT_NS = 1024,
 };
 
 static struct rig {
@@ -624,7 +624,53 @@ every_request_comes_to_be_spread(void)
 	close_replica();
 }
 
+static void
+load_leaves_the_overflow_to_retries(void)
+{
+	open_replica(3);
+	request_flagged(0, 1, 0, BFT_TO_ALL);
+	rig.requests.pool.free[0] = 0;
+	uint32_t relays = 0;
+	for (uint64_t i = 2; i < 100; i++) {
+		rig.me.now_ns = i * TIMEOUT_NS;
+		request_flagged(1, i, 0, BFT_TO_ALL);
+		request_flagged(CLIENT, 1, replica_bit(0), BFT_WHOLE);
+		relays += rig.out.sends_count;
+	}
+	CU_ASSERT(relays > 0);
+	close_replica();
+}
+
+static uint32_t
+retries_relayed(void)
+{
+	uint32_t relays = 0;
+	for (uint32_t i = 0; i < 2 * SLOTS; i++) {
+		request_comes((uint16_t)(i / 2), 1, 0);
+		relays += rig.out.sends_count;
+	}
+	return relays;
+}
+
+static void
+overdue_retries_are_relayed_within_limits(void)
+{
+	open_replica(3);
+	rig.me.config.byzantine = true;
+	CU_ASSERT_EQUAL(retries_relayed(), 0);
+	rig.me.now_ns += 3ULL * TIMEOUT_NS;
+	rig.requests.retry_ns = rig.me.now_ns + TIMEOUT_NS / 4; /* the bucket is half full */
+	CU_ASSERT_EQUAL(retries_relayed(), REQUESTS_BROADCASTS_MAX / 2);
+	CU_ASSERT_EQUAL(retries_relayed(), 0);
+	/* Those that were relayed must wait, so the others get their turn. */
+	rig.me.now_ns += TIMEOUT_NS / 2 - 1;
+	CU_ASSERT_EQUAL(retries_relayed(), SLOTS - REQUESTS_BROADCASTS_MAX / 2);
+	close_replica();
+}
+
 static const struct unit_story stories[] = {
+    {"overdue retries are relayed within limits", overdue_retries_are_relayed_within_limits},
+    {"load leaves the overflow to retries", load_leaves_the_overflow_to_retries},
     {"every request comes to be spread", every_request_comes_to_be_spread},
     {"each arrival is spread once", each_arrival_is_spread_once},
     {"the time is written and judged", time_is_written_and_judged},

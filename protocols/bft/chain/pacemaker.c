@@ -91,7 +91,11 @@ view_is_viable(const struct chain *r, uint64_t view)
 	    COLUMN_OF(r->timeouts, entry.header.view, r->me.config.replicas_count);
 	replica_set left = column_at_least(given_up, view);
 	/* Beside a liar, the consecutive views of a commit may need a leader with a slow disk. */
-	needed &= ~(r->heartbeat.late & r->misjudged) | left;
+	replica_set writing = r->heartbeat.late & r->misjudged;
+	/* No view can wait for a write that outlasts the longest timeout. */
+	writing &= ~column_at_least(COLUMN(r->heartbeat.disk_ns, given_up.count),
+	    r->me.config.view_timeout_ns << BACKOFF_DOUBLINGS_MAX);
+	needed &= ~writing | left;
 	return heartbeat_view_is_viable(&r->heartbeat, needed, left);
 }
 

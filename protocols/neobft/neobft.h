@@ -80,8 +80,12 @@ struct tick {
 	uint64_t challenge; /* of that PING */
 };
 
-/* Added to ping.batch_size_max, which is a multiple of 8: the replica accepts outlines. */
-enum { NEOBFT_PING_OUTLINES = 1 };
+/* Added to ping.batch_size_max, which is a multiple of 8. */
+enum {
+	NEOBFT_PING_OUTLINES = 1, /* the replica accepts outlines */
+	NEOBFT_PING_PAUSE = 2, /* it is between views, and wants no requests numbered meanwhile */
+	NEOBFT_PING_FLAGS = 7,
+};
 
 struct ping {
 	uint64_t pulses; /* of the last TICK received */

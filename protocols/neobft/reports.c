@@ -70,13 +70,16 @@ neobft_reports_add(struct neobft_reports *reports, uint32_t faults, const struct
 	    [NEOBFT_OFFSET_MIN] = (int64_t)ping.wall_us - (int64_t)(event->now_ns / 1000),
 	    [NEOBFT_OFFSET_MAX] = (int64_t)ping.wall_us - (int64_t)(ping.pulses / 1000),
 	    [NEOBFT_REQUEST_SIZE] = ping.request_size_max,
-	    [NEOBFT_BATCH_SIZE] = ping.batch_size_max & ~(uint32_t)NEOBFT_PING_OUTLINES,
+	    [NEOBFT_BATCH_SIZE] = ping.batch_size_max & ~(uint32_t)NEOBFT_PING_FLAGS,
 	    [NEOBFT_OUTLINES] = ping.batch_size_max & NEOBFT_PING_OUTLINES,
 	    [NEOBFT_BATCH_COUNT] = ping.batch_count_max,
 	    [NEOBFT_CLIENT_SLOTS] = ping.slots_count,
 	};
 	reports->pulses[h->sender] = ping.pulses;
 	reports->reporters |= replica_bit(h->sender);
+	reports->pausing &= ~replica_bit(h->sender);
+	if ((ping.batch_size_max & NEOBFT_PING_PAUSE) != 0)
+		reports->pausing |= replica_bit(h->sender);
 	reports->known = quorum_count(reports->reporters) > 2 * faults;
 	reports->own_offsets_us[h->sender] = own_offset_us(event);
 	for (uint32_t i = 0; i < NEOBFT_REPORTED_COUNT; i++)

@@ -29,7 +29,8 @@ struct neobft_reports {
 	bool known; /* 2f + 1 replicas have reported, so `agreed` is valid */
 	bool ahead; /* the local clock was found to be, so delays no longer speak for it */
 	replica_set reporters;
-	replica_set fresh; /* those that have reported since the last step of a local clock */
+	replica_set pausing; /* those whose latest report has NEOBFT_PING_PAUSE */
+	replica_set fresh;   /* those that have reported since the last step of a local clock */
 	int64_t own_offsets_us[NEOBFT_REPORTS_MAX]; /* the sequencer's offset at each report */
 	uint64_t pulses[NEOBFT_REPORTS_MAX];	    /* echoed by each replica's latest report */
 	int64_t values[NEOBFT_REPORTED_COUNT][NEOBFT_REPORTS_MAX];

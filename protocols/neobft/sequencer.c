@@ -52,6 +52,7 @@ struct sequencer {
 	uint64_t life;	  /* 0: nothing has happened yet */
 	uint64_t wall_us; /* for the batch that is opened */
 	bool overruled;	  /* the replicas' clocks are used instead of this host's */
+	bool paused;	  /* requests are dropped until a view has begun */
 	uint64_t number;  /* the last one given */
 	uint64_t first;	  /* that can be sent again */
 	uint64_t written;
@@ -339,6 +340,9 @@ on_ping(struct sequencer *s, const struct event *event, struct outbox *out)
 	const int64_t *agreed = s->reports.agreed;
 	if (event->message->header->view == s->life)
 		neobft_reports_add(&s->reports, own->faults, event);
+	/* No reply quorum is left then, even if f of them lie. */
+	s->paused =
+	    quorum_count(s->reports.pausing) >= quorum_size(own->replicas_count, own->faults);
 	tick(s, event, out);
 	if (!s->reports.known)
 		return;
@@ -437,7 +441,7 @@ on_message(struct sequencer *s, const struct event *event, struct outbox *out)
 	} else {
 		if ((h->view & REQUEST_TIMED) != 0 && !time_read(s, event, out))
 			return;
-		if (!request_admit(s, h, event->now_ns))
+		if (s->paused || !request_admit(s, h, event->now_ns))
 			return;
 		order(s, event->message, out);
 		s->ticks = 0;

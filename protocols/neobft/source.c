@@ -23,7 +23,7 @@ ping_send(struct neobft *r, uint32_t index, const struct source *echoed, struct 
 	    .wall_us = r->me.wall_us,
 	    .request_size_max = config->request_size_max,
 	    .batch_size_max =
-		config->batch_size_max |
+		config->batch_size_max | (r->overrun && !r->active ? NEOBFT_PING_PAUSE : 0) |
 		(config->batch_digest != BATCH_DIGEST_WHOLE ? NEOBFT_PING_OUTLINES : 0),
 	    .batch_count_max = config->batch_count_max,
 	    .slots_count = config->slots_count,

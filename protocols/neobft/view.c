@@ -534,6 +534,9 @@ neobft_view_tick(struct neobft *r, struct outbox *out)
 		r->trusted_ns = r->me.now_ns;
 	if (!r->active || !is_outrun(r))
 		r->kept_ns = r->me.now_ns;
+	/* Retries during a slow view change could do that every time. */
+	if (r->active)
+		r->overrun = r->top == r->start.seq && is_outrun(r);
 	uint64_t challenge_ns = CHALLENGE_TIMEOUTS * r->me.config.view_timeout_ns + patience_ns(r);
 	if (is_expired(r) || is_spare_relieved(r) || r->me.now_ns - r->trusted_ns > challenge_ns)
 		neobft_view_wish(r, r->me.view + 1, out);

@@ -186,7 +186,7 @@ request_repeated(
 	q->repeated = true;
 	if (!q->reminds || orderer == 0) {
 		if (q->me->config.byzantine && member_others(q->me) != 0 &&
-		    now_ns - c->arrived_ns > 2 * timeout_ns &&
+		    kept->seq == m->header->seq && now_ns - c->arrived_ns > 2 * timeout_ns &&
 		    now_ns - c->relayed_ns >= timeout_ns / 2 &&
 		    broadcast_admit(q, m->header->size)) {
 			c->relayed_ns = now_ns;

@@ -556,6 +556,10 @@ view_repair(struct chain *r, struct outbox *out)
 {
 	bool due = (r->stuck_ticks & (r->stuck_ticks - 1)) == 0 ||
 		   r->stuck_ticks % CHAIN_TICKS_PER_TIMEOUT == 0;
+	/* A busy chain has no such view. Liars can crowd out relayed retries, but not this. */
+	bool overdue = r->me.now_ns - r->requests.head_ns > 2 * r->me.config.view_timeout_ns;
+	if (overdue && !has_lanes(r) && r->stuck_ticks < STUCK_TICKS)
+		(void)requests_spread(&r->requests, out);
 	if (r->stuck_ticks < STUCK_TICKS || !due)
 		return;
 	uint32_t large = out->large_count;

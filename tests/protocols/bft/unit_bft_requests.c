@@ -668,7 +668,22 @@ overdue_retries_are_relayed_within_limits(void)
 	close_replica();
 }
 
+static void
+older_requests_take_no_turn(void)
+{
+	open_replica(3);
+	rig.me.config.byzantine = true;
+	request_comes(CLIENT, 2, 0);
+	rig.me.now_ns += 3ULL * TIMEOUT_NS;
+	for (uint64_t timestamp = 1; timestamp <= 2; timestamp++) {
+		request_comes(CLIENT, timestamp, 0);
+		CU_ASSERT_EQUAL(rig.out.sends_count, timestamp - 1);
+	}
+	close_replica();
+}
+
 static const struct unit_story stories[] = {
+    {"older requests take no turn", older_requests_take_no_turn},
     {"overdue retries are relayed within limits", overdue_retries_are_relayed_within_limits},
     {"load leaves the overflow to retries", load_leaves_the_overflow_to_retries},
     {"every request comes to be spread", every_request_comes_to_be_spread},

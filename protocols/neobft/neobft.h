@@ -83,7 +83,7 @@ struct tick {
 /* Added to ping.batch_size_max, which is a multiple of 8. */
 enum {
 	NEOBFT_PING_OUTLINES = 1, /* the replica accepts outlines */
-	NEOBFT_PING_PAUSE = 2, /* it is between views, and wants no requests numbered meanwhile */
+	NEOBFT_PING_PAUSE = 2,	  /* it wants no requests numbered until its view is ready */
 	NEOBFT_PING_FLAGS = 7,
 };
 

@@ -188,12 +188,13 @@ struct neobft {
 	uint64_t ending;    /* while starting: the last slot of the log that stays */
 	uint64_t quorum_ns; /* leader: when it had q VIEW-CHANGEs; 0: not yet */
 	uint64_t unproven;  /* the first entry that others may be unable to check; 0: none */
-	bool overrun; /* the last view began after the sequencer had dropped its first number */
+	bool overrun; /* the sequencer dropped a missing number, and no view has served since */
 	bool futile;  /* the view fails for a reason that more time does not cure */
 	bool tail;    /* the state has such a beginning, which may come to nothing */
 	uint8_t tail32[32]; /* that state's digest, once it is executed */
 	uint64_t change_ns; /* when the change began */
 	struct backoff backoff;
+	uint64_t early_pings; /* leader: challenges that may have preceded the pause */
 	struct churn churn;
 	struct lag log_lag;
 	struct disk_lag lag;

@@ -340,7 +340,7 @@ on_ping(struct sequencer *s, const struct event *event, struct outbox *out)
 	const int64_t *agreed = s->reports.agreed;
 	if (event->message->header->view == s->life)
 		neobft_reports_add(&s->reports, own->faults, event);
-	/* No reply quorum is left then, even if f of them lie. */
+	/* Even if f of them lie, each reply quorum has a replica that is not ready. */
 	s->paused =
 	    quorum_count(s->reports.pausing) >= quorum_size(own->replicas_count, own->faults);
 	tick(s, event, out);

@@ -13,6 +13,13 @@ enum {
 	UNANSWERED_FACTOR = 2, /* a round trip is lost more often than a TICK */
 };
 
+/* A new view's log may have no room until its starting state is stable. */
+static bool
+wants_pause(const struct neobft *r)
+{
+	return r->overrun && (!r->active || r->stable < min_u64(r->start.seq, r->voted));
+}
+
 /* `life` and `pulses` are those of the TICK that it echoes. */
 static void
 ping_send(struct neobft *r, uint32_t index, const struct source *echoed, struct outbox *out)
@@ -23,7 +30,7 @@ ping_send(struct neobft *r, uint32_t index, const struct source *echoed, struct 
 	    .wall_us = r->me.wall_us,
 	    .request_size_max = config->request_size_max,
 	    .batch_size_max =
-		config->batch_size_max | (r->overrun && !r->active ? NEOBFT_PING_PAUSE : 0) |
+		config->batch_size_max | (wants_pause(r) ? NEOBFT_PING_PAUSE : 0) |
 		(config->batch_digest != BATCH_DIGEST_WHOLE ? NEOBFT_PING_OUTLINES : 0),
 	    .batch_count_max = config->batch_count_max,
 	    .slots_count = config->slots_count,

@@ -267,6 +267,11 @@ offer_make(struct neobft *r)
 		return;
 	if (r->quorum_ns == 0)
 		r->quorum_ns = r->me.now_ns;
+	/* By then the others have asked for the pause. A later PING's answer tells where it is. */
+	if (r->me.now_ns - r->quorum_ns <= r->me.config.view_timeout_ns / 2)
+		r->early_pings = r->challenges;
+	if (r->overrun && s->answered <= r->early_pings)
+		return;
 	bool waited = r->me.now_ns - r->quorum_ns >= neobft_timeout_ns(r) / GRACE_PART;
 	if ((RULE(NEOBFT_END_LEAST) && !end_extend(r, &end) && !waited) || end < r->anchor)
 		return;
@@ -536,7 +541,7 @@ neobft_view_tick(struct neobft *r, struct outbox *out)
 		r->kept_ns = r->me.now_ns;
 	/* Retries during a slow view change could do that every time. */
 	if (r->active)
-		r->overrun = r->top == r->start.seq && is_outrun(r);
+		r->overrun = is_outrun(r) || (r->overrun && r->stable <= r->start.seq);
 	uint64_t challenge_ns = CHALLENGE_TIMEOUTS * r->me.config.view_timeout_ns + patience_ns(r);
 	if (is_expired(r) || is_spare_relieved(r) || r->me.now_ns - r->trusted_ns > challenge_ns)
 		neobft_view_wish(r, r->me.view + 1, out);

@@ -16,4 +16,6 @@ test('neobft_faults', executable('neobft_faults', 'scenarios.c', kwargs: sim_bui
   suite: ['unit', 'simulated'], timeout: 900, env: untouched)
 test('neobft_unvoted', sim_here, args: ['--replay', files('unvoted.schedule')],
   suite: ['sim', 'simulated'], timeout: 300, env: untouched)
+test('neobft_pause_late', sim_here, args: ['--replay', files('pause_late.schedule')],
+  suite: ['sim', 'simulated'], timeout: 300, env: untouched)
 attacked_modes += 'neobft'

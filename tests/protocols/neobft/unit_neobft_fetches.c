@@ -310,7 +310,21 @@ cut_below_a_built_beginning_is_checked(void)
 	}
 }
 
+static void
+one_number_does_not_avert_the_pause(void)
+{
+	life_start(0, 0);
+	step((struct event){.type = EVENT_TIMEOUT});
+	rig.r->active = true;
+	rig.r->start = (struct start){.rank = 1, .seq = 1, .life = 1};
+	rig.r->sources[0] = (struct source){.life = 1, .first = 100, .last = 200};
+	rig.r->top = 2; /* from a liar */
+	neobft_view_tick(rig.r, &rig.out);
+	CU_ASSERT(rig.r->overrun);
+}
+
 static const struct unit_story stories[] = {
+    {"one number does not avert the pause", one_number_does_not_avert_the_pause},
     {"a cut below a built beginning is checked", cut_below_a_built_beginning_is_checked},
     {"a cut below a beginning is unchecked", cut_below_a_beginning_is_unchecked},
     {"a bypassed snapshot hides no checkpoint", bypassed_snapshot_hides_no_checkpoint},

@@ -776,6 +776,25 @@ requests_remind(struct requests *q, replica_set orderer, struct outbox *out)
 	outbox_relay(out, outbox_send(out, orderer), pool_request(&q->pool, q->pool.first - 1));
 }
 
+/* 1 + the cell of the next overdue client by number: others could shift a place in the queue. */
+static uint32_t
+spread_next(struct requests *q)
+{
+	const struct pool *p = &q->pool;
+	uint32_t next = p->first;
+	uint32_t least = UINT32_MAX;
+	for (uint32_t at = p->first; at != 0; at = p->cells[at - 1].next) {
+		uint16_t gap = (uint16_t)(pool_request(p, at - 1)->sender - q->spread_client - 1);
+		if (gap < least &&
+		    q->me->now_ns - p->cells[at - 1].arrived_ns > q->me->config.view_timeout_ns) {
+			least = gap;
+			next = at;
+		}
+	}
+	q->spread_client = pool_request(p, next - 1)->sender;
+	return next;
+}
+
 bool
 requests_spread(struct requests *q, struct outbox *out)
 {
@@ -790,9 +809,7 @@ requests_spread(struct requests *q, struct outbox *out)
 	q->spread_ns = q->me->now_ns;
 	q->repeated = false;
 	/* The oldest may be authentic only here, so every second turn goes round the pool. */
-	uint32_t at = q->pool.first;
-	for (uint32_t i = q->spreads % 2 == 0 ? q->spreads / 2 % q->pool.count : 0; i > 0; i--)
-		at = q->pool.cells[at - 1].next;
+	uint32_t at = q->spreads != 0 && q->spreads % 2 == 0 ? spread_next(q) : q->pool.first;
 	outbox_relay(out, outbox_send(out, others), pool_request(&q->pool, at - 1));
 	return true;
 }

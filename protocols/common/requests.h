@@ -91,6 +91,7 @@ struct requests {
 	uint32_t crowd_met;	/* of the count under way */
 	uint32_t crowd_batches; /* in it */
 	uint8_t crowd_round;	/* its number */
+	uint16_t spread_client; /* whose turn it was last */
 	uint32_t spreads;	/* since the oldest request became that */
 	uint32_t moves;		/* of the state: requests may have been executed unseen */
 	bool timed;		/* the batch that was measured begins with the time */

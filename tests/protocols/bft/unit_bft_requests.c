@@ -682,7 +682,32 @@ older_requests_take_no_turn(void)
 	close_replica();
 }
 
+/* Client 0 is stuck at the head, 1 is the victim, and the others choose the pool's length. */
+static void
+spread_cannot_be_steered(void)
+{
+	uint32_t turns = 0;
+	open_replica(3);
+	for (uint64_t i = 0; i < 1000; i++) {
+		request_comes(0, 1, 0);
+		if (i >= 4)
+			request_comes(1, 1, 0);
+		uint16_t count = 2;
+		while (i >= 4 && i / 2 % count == 1)
+			request_comes(count++, i, 0);
+		rig.me.now_ns += 2ULL * TIMEOUT_NS;
+		out_clear();
+		if (requests_spread(&rig.requests, &rig.out))
+			turns += rig.out.sends[0].header->sender == 1;
+		while (count > 2)
+			requests_executed(&rig.requests, --count, i);
+	}
+	CU_ASSERT(turns > 0);
+	close_replica();
+}
+
 static const struct unit_story stories[] = {
+    {"spread cannot be steered", spread_cannot_be_steered},
     {"older requests take no turn", older_requests_take_no_turn},
     {"overdue retries are relayed within limits", overdue_retries_are_relayed_within_limits},
     {"load leaves the overflow to retries", load_leaves_the_overflow_to_retries},

@@ -13,11 +13,12 @@ enum {
 	UNANSWERED_FACTOR = 2, /* a round trip is lost more often than a TICK */
 };
 
-/* A new view's log may have no room until its starting state is stable. */
+/* A new view's log may have no room until its starting state is stable, if that ever is. */
 static bool
 wants_pause(const struct neobft *r)
 {
-	return r->overrun && (!r->active || r->stable < min_u64(r->start.seq, r->voted));
+	bool young = r->me.now_ns - r->change_ns <= neobft_timeout_ns(r);
+	return r->overrun && (!r->active || (young && r->stable < min_u64(r->start.seq, r->voted)));
 }
 
 /* `life` and `pulses` are those of the TICK that it echoes. */

@@ -321,6 +321,17 @@ one_number_does_not_avert_the_pause(void)
 	rig.r->top = 2; /* from a liar */
 	neobft_view_tick(rig.r, &rig.out);
 	CU_ASSERT(rig.r->overrun);
+	/* The starting state never becomes stable, but the pause ends. */
+	rig.r->voted = 1;
+	for (uint64_t late = 0; late < 2; late++) {
+		struct ping ping;
+		rig.r->me.now_ns = rig.r->change_ns + neobft_timeout_ns(rig.r) + late;
+		rig.out.sends_count = 0;
+		neobft_source_ping(rig.r, &rig.out);
+		CU_ASSERT_FATAL(rig.out.sends_count > 0);
+		memcpy(&ping, rig.out.sends[0].header->digest, sizeof(ping));
+		CU_ASSERT_EQUAL((ping.batch_size_max & NEOBFT_PING_PAUSE) == 0, late);
+	}
 }
 
 static const struct unit_story stories[] = {

@@ -65,8 +65,8 @@ arrive(uint16_t client, uint64_t timestamp, bool is_signed)
 	    .proof = is_signed ? PROOF_SIGNATURE : PROOF_VECTOR};
 	if (timestamp <= c->executed)
 		return;
-	requests_take(
-	    &w.requests, &(struct message){.header = &h, .body = (const void *)&h}, 0, &out);
+	requests_take(&w.requests, &(struct message){.header = &h, .body = (const void *)&h},
+	    replica_bit(w.me.config.self), &out);
 	bool better = timestamp == c->held && is_signed && !c->is_signed && !c->ordered;
 	if (timestamp <= c->held && !better)
 		return;

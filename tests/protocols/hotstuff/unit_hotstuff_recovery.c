@@ -57,6 +57,21 @@ recovery_with_lanes_waits_for_a_commit(void)
 	}
 }
 
+/* The first three might follow an outage, and reset the failures. */
+static void
+rotations_commit(struct chain *r)
+{
+	const uint64_t view = r->view;
+	for (uint32_t i = 0; i < 4; i++) {
+		CU_ASSERT(i == 0 || r->failures == 0);
+		r->view += r->me.config.replicas_count;
+		r->failures = r->barren = 1;
+		r->wanted = 0;
+		pacemaker_on_commit(r);
+	}
+	r->view = view;
+}
+
 static void
 starved_lane_keeps_failures(void)
 {
@@ -75,7 +90,7 @@ starved_lane_keeps_failures(void)
 	CU_ASSERT_FATAL(r->lanes.pending != 0 && r->failures > 0 && r->barren > 0);
 	/* As if a liar had committed a cut without that tip. */
 	r->asked++;
-	pacemaker_on_commit(r);
+	rotations_commit(r);
 	CU_ASSERT(r->failures > 0 && r->barren > 0);
 }
 
@@ -97,7 +112,7 @@ stale_request_keeps_failures(void)
 	CU_ASSERT_FATAL(height > 0 && chain_at(r, height) != NULL && r->failures > 0);
 	/* As if a liar had just committed the first request again. */
 	r->executed = height - 1;
-	pacemaker_on_commit(r);
+	rotations_commit(r);
 	CU_ASSERT(r->failures > 0);
 }
 

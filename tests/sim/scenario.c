@@ -452,6 +452,7 @@ scenario_run(const struct scenario *s, uint64_t seed, FILE *trace, struct sim_re
 	    .horizon_ns = s->horizon_ns > 0 ? s->horizon_ns : 1000 * (uint64_t)MS,
 	    .answered_ns = s->answered_ns,
 	    .client_nodes = 2,
+	    .journal_roomy = s->journal_roomy,
 	    .fifo = s->fifo,
 	    .held_max = s->held_max,
 	};

@@ -102,9 +102,10 @@ struct scenario {
 	uint64_t answered_ns; /* so long after it, all must be answered; 0: 300 s */
 	enum auth auth;	      /* AUTH_NONE: mac */
 	enum auth request_auth;
-	bool fifo;  /* no message overtakes another on its link, unless a rule holds that */
-	bool timed; /* clients ask for the agreed time */
-	bool disk;  /* replicas have one: FAULT_POWER cuts their power */
+	bool fifo;	    /* no message overtakes another on its link, unless a rule holds that */
+	bool timed;	    /* clients ask for the agreed time */
+	bool disk;	    /* replicas have one: FAULT_POWER cuts their power */
+	bool journal_roomy; /* as in struct sim_surroundings */
 	struct sim_settings settings; /* checkpoints every 8 batches, view timeout 20 ms */
 	replica_set faulty;	      /* nodes that lie: no promise binds them */
 	replica_set lost;	      /* replicas that need not be live in the end */

@@ -56,6 +56,7 @@ outage(uint64_t senders)
 	static const char *const modes[] = {"hotstuff", "hotstuff2"};
 	for (uint32_t i = 0; i < 2; i++) {
 		struct scenario s = {.mode = modes[i],
+		    .journal_roomy = senders != REPLICAS, /* or checkpoints cost further views */
 		    .clients = 2,
 		    .operations = 30,
 		    .horizon_ns = 3000 * MS,

@@ -109,8 +109,9 @@ terms_plan(const struct enrol_terms *terms, const struct terms_side *side,
 	};
 	uint32_t reply =
 	    message_size(replica->reply_head_size + result_size, terms->reply_proof, n);
-	/* A client that signs instead, since replicas disagree about its MACs, writes no more
-	 * bytes. */
+	if (registry_at(terms->protocol)->fault_model == TOLERATES_BYZANTINE &&
+	    terms->request_proof == PROOF_VECTOR)
+		plan_signing_reserve(protocol);
 	uint32_t request = protocol->request_size_max;
 	uint32_t largest = reply > request ? reply : request;
 	uint32_t envelope_size = terms_envelope_size(terms, side);

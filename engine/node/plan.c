@@ -317,12 +317,15 @@ message_size_max(const struct plan *plan, const struct plan_input *input)
 	if (input->protocol->flags & PROTOCOL_SINGLE)
 		return largest;
 	uint32_t head = proposal_head_size(p, input->protocol);
-	largest = larger(largest, p->batch_size_max + message_size(head, PROOF_VECTOR, replicas));
+	uint32_t usual = message_size(head, PROOF_VECTOR, replicas);
+	/* A signature takes more bytes than the MACs for up to three replicas. */
+	uint32_t excess = larger(usual, message_size(head, p->protocol_proof, replicas)) - usual;
+	largest = larger(largest, p->batch_size_max + usual + excess);
 	largest = larger(largest, transfer_message_size(p));
 	if (machine->message_size_max != NULL)
 		largest = larger(largest, machine->message_size_max(p));
 	check(largest <=
-	      message_size_extra(input->options) +
+	      message_size_extra(input->options) + excess +
 		  (cluster_is_wide(replicas) ? LIMIT_WIDE_MESSAGE_SIZE : LIMIT_MESSAGE_SIZE));
 	return largest;
 }
@@ -455,6 +458,11 @@ plan_make(struct plan *plan, const struct plan_input *input)
 		plan_archive(plan, input->protocol);
 		plan_feeds(&plan->archive, input->protocol, o->pillars);
 	}
+	/* What is on disk keeps its sizes. Records have enough slack. */
+	plan->stored_request_size = p->request_size_max;
+	plan->stored_batch_size = p->batch_size_max;
+	if (p->byzantine && p->request_proof == PROOF_VECTOR)
+		plan_signing_reserve(&plan->protocol);
 	plan->envelope_size = plan_envelope_size(o);
 	uint32_t largest = message_size_max(plan, input);
 	/* A sequencer's clients need a window, which only a shard with segmentation has. */

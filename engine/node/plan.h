@@ -79,9 +79,23 @@ struct plan {
 	uint32_t client_burst_max;	  /* and a client node */
 	uint32_t slots_per_node;	  /* client slots; the last node may have fewer */
 	uint32_t slots_total;		  /* of all client nodes */
-	uint16_t pillars_count;		  /* of each replica; 0: it is on one lcore */
-	struct archive_config archive;	  /* with --data: its sizes; whose it is is not set */
+	uint32_t stored_request_size;	  /* in manifests: before plan_signing_reserve() */
+	uint32_t stored_batch_size;
+	uint16_t pillars_count;	       /* of each replica; 0: it is on one lcore */
+	struct archive_config archive; /* with --data: its sizes; whose it is is not set */
 };
+
+/* A client may be told to sign, which takes more bytes than the MACs for up to three replicas. */
+static inline void
+plan_signing_reserve(struct protocol_config *p)
+{
+	uint32_t vector_size = proof_size(PROOF_VECTOR, p->replicas_count);
+	if (vector_size >= SIGNATURE_SIZE)
+		return;
+	p->request_size_max += SIGNATURE_SIZE - vector_size;
+	if (p->batch_size_max < BATCH_TIME_SIZE + batch_padded(p->request_size_max))
+		p->batch_size_max = BATCH_TIME_SIZE + batch_padded(p->request_size_max);
+}
 
 /* Bytes of the largest result or operation, for the parcels between lcores. */
 static inline uint32_t

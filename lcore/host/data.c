@@ -159,9 +159,9 @@ terms_fill(struct term *terms, const struct data *d, const struct options *optio
 	    {"app", "--app and --pack", plan->executor.app->name, 0},
 	    {"app-memory", "--app-memory", NULL, options->app_memory_mib},
 	    {"seed", "--seed", NULL, options->seed},
-	    {"operation-size", "--workload and --pack", NULL, p->request_size_max},
+	    {"operation-size", "--workload and --pack", NULL, plan->stored_request_size},
 	    {"result-size", "--workload and --pack", NULL, p->result_size_max},
-	    {"batch-size", "--batch and --batch-mib", NULL, p->batch_size_max},
+	    {"batch-size", "--batch and --batch-mib", NULL, plan->stored_batch_size},
 	    /* Format 1 has none of the following. */
 	    {"checkpoint-interval", "--checkpoint-interval and --batch-mib", NULL,
 		p->checkpoint_interval},

@@ -225,7 +225,9 @@ bool
 data_interval_fits(
     const struct data *d, const struct options *options, const struct plan *plan, char *error)
 {
-	const struct protocol_config *p = &plan->protocol;
+	struct protocol_config stored = plan->protocol;
+	stored.batch_size_max = plan->stored_batch_size;
+	const struct protocol_config *p = &stored;
 	uint64_t interval = p->checkpoint_interval;
 	struct evidence best = {0};
 	if (options->mode->sequencer_keyed)

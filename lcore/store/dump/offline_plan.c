@@ -99,7 +99,7 @@ batches_resize(struct offline_plan *p, struct plan_input input)
 	o.batch = (term(p, "batch-size") - BATCH_TIME_SIZE + size - 1) / size;
 	o.stamp_batch = o.mode->sequenced ? o.batch : o.stamp_batch;
 	input.options = &o;
-	input.op_size_max = size - RTE_MIN(size, c->request_size_max - input.op_size_max);
+	input.op_size_max = size - RTE_MIN(size, p->plan.stored_request_size - input.op_size_max);
 	plan_make(&p->plan, &input);
 	c->batch_count_max = RTE_MAX(c->batch_count_max, count_max);
 }
@@ -134,8 +134,11 @@ plan_fill(struct offline_plan *p, uint32_t interval)
 			p->plan.protocol.settings[i] = term(p, name);
 	}
 	p->plan.protocol.batch_size_max = term(p, "batch-size");
+	p->plan.stored_batch_size = term(p, "batch-size");
 	/* The recorded size includes header and proof, and a batch may have room for no more. */
 	p->plan.protocol.request_size_max = RTE_MIN(p->plan.protocol.request_size_max, op_size);
+	if (p->plan.protocol.byzantine)
+		plan_signing_reserve(&p->plan.protocol);
 }
 
 static bool

@@ -85,6 +85,16 @@ receipt_send(const struct intake *in, const struct message_header *request, stru
 	outbox_write(out, outbox_send_client(out, request->sender), &q->me->stamp, &letter);
 }
 
+/* No own batch has it, so it keeps its place. An inherited place has had its wait. */
+static void
+hold_back(struct pool *p, uint32_t cell)
+{
+	if (p->cells[cell].inherits)
+		return;
+	pool_order(p, cell);
+	p->cells[cell].deferred = true;
+}
+
 void
 intake_on_request(struct intake *in, const struct message *m, bool ready, struct outbox *out)
 {
@@ -102,8 +112,8 @@ intake_on_request(struct intake *in, const struct message *m, bool ready, struct
 	bool wanted = turn_of(in, h) == 0 && !is_under_way(in, h);
 	if (repeated && wanted)
 		pool_unorder(&q->pool, cell);
-	else if (!repeated && !wanted)
-		pool_order(&q->pool, cell);
+	else if (!repeated && (!wanted || q->pool.cells[cell].ordered))
+		hold_back(&q->pool, cell);
 }
 
 /* Only the first batch of another author counts, or a liar could renew its claim for ever. */
@@ -121,8 +131,13 @@ intake_carry(struct intake *in, struct carrier by, const uint8_t *batch, uint32_
 			continue;
 		*c = (struct carrier){h->seq, by.position, by.author};
 		const struct message_header *pending = requests_pending(q, h->sender);
-		if (pending != NULL && pending->seq == h->seq)
-			pool_order(&q->pool, requests_client(q, h->sender)->cell - 1);
+		if (pending == NULL || pending->seq != h->seq)
+			continue;
+		uint32_t cell = requests_client(q, h->sender)->cell - 1;
+		if (by.author == q->me->config.self)
+			pool_order(&q->pool, cell);
+		else
+			hold_back(&q->pool, cell);
 	}
 }
 

@@ -2,7 +2,18 @@
 /* See resignation.h. */
 #include "protocols/bft/resignation.h"
 
-enum { SENDS_PER_TIMEOUT = 32 };
+enum { SENDS_PER_TIMEOUT = 32, FULL_ROTATION_EACH = 4 };
+
+/* Liars can tell each skip to another replica, so in some rotations every live one must lead. */
+static bool
+may_be_skipped(const struct protocol_config *config, uint64_t view)
+{
+	const struct peers *peers = protocol_peers(config);
+	uint64_t rotation = view / config->replicas_count;
+	return config->faults < 2 || (rotation + 1) % FULL_ROTATION_EACH != 0 ||
+	       (peers != NULL &&
+		   set_has(peers->silent, bft_primary(config, config->instance, view)));
+}
 
 uint64_t
 resignation_grant(struct resignation *s, const struct member *me, uint64_t view, uint64_t turns)
@@ -11,6 +22,8 @@ resignation_grant(struct resignation *s, const struct member *me, uint64_t view,
 	if (view < s->target)
 		return s->target;
 	bool skips = turns > 1 && turns <= config->faults + 1u && view >= s->skip_from;
+	for (uint64_t turn = 1; skips && turn < turns; turn++)
+		skips = may_be_skipped(config, view + turn);
 	s->target = view + (skips ? turns : 1);
 	s->until_ns = me->now_ns + config->view_timeout_ns;
 	if (skips)

@@ -5,7 +5,8 @@
  *
  * The leader may also name a later successor, because those in between are down. Liars could pass
  * the lead among themselves that way. So at most f replicas are skipped, and after a skip the next
- * f + 1 leaders, one of whom is correct, all get their turn.
+ * f + 1 leaders, one of whom is correct, all get their turn. Only the replicas that were told
+ * know of a skip, so with f > 1 every fourth rotation skips only those that are silent.
  *
  * A resignation travels as a heartbeat with a flag, which earlier releases take for a
  * plain one. Views are counted in leaders' turns. Part of struct heartbeat; one core.

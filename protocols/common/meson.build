@@ -6,6 +6,7 @@ protocols_sources += files(
   'log_journal.c',
   'outlines.c',
   'reads.c',
+  'relays.c',
   'replies.c',
   'requests.c',
   'wire.c',

@@ -43,7 +43,9 @@ struct pool_cell {
 	bool ordered;  /* some batch under way holds it */
 	bool doubtful; /* it may have been executed: nobody here knows yet */
 	bool timed;    /* REQUEST_TIMED */
-	bool inherits; /* its place and `arrived_ns` are those of a request that it replaced */
+
+	bool inherits : 1; /* its place and `arrived_ns` are those of a request that it replaced */
+	bool deferred : 1; /* `ordered` only because others may propose it */
 };
 
 struct pool {
@@ -228,6 +230,7 @@ pool_unorder(struct pool *p, uint32_t cell)
 	bool doubtful = p->cells[cell].doubtful;
 	pool_doubt(p, cell);
 	p->cells[cell].ordered = false;
+	p->cells[cell].deferred = false;
 	if (!doubtful)
 		pool_settle(p, cell);
 }

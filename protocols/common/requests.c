@@ -5,6 +5,7 @@
 #include "engine/api/outline.h"
 #include "protocols/common/mutant.h"
 #include "protocols/common/numbers.h"
+#include "protocols/common/relays.h"
 #include "protocols/common/replies.h"
 
 /* The digest of a complaint that is said again. */
@@ -13,7 +14,7 @@ static const uint8_t complaint_again32[32] = {1};
 /* ---- memory ------------------------------------------------------------------- */
 
 struct layout {
-	size_t clients, refused, cells, bytes, end;
+	size_t clients, refused, waits, cells, bytes, end;
 	struct pool_shape shape;
 };
 
@@ -26,7 +27,8 @@ layout_of(const struct protocol_config *config)
 	l.shape = pool_shape(config, clients_count);
 	l.clients = 0;
 	l.refused = l.clients + clients_count * sizeof(struct client_state);
-	l.cells = bft_rounded(l.refused + clients_count * sizeof(uint64_t));
+	l.waits = l.refused + clients_count * sizeof(uint64_t);
+	l.cells = bft_rounded(l.waits + clients_count * sizeof(struct relay_wait[2]));
 	l.bytes = l.cells + bft_rounded(l.shape.cells_count * sizeof(struct pool_cell));
 	l.end = l.bytes + bft_rounded(pool_bytes_size(l.shape));
 	return l;
@@ -51,6 +53,7 @@ requests_init(struct requests *q, const struct member *me, void *memory)
 	    .me = me,
 	    .clients = (void *)(base + l.clients),
 	    .refused_ns = (void *)(base + l.refused),
+	    .waits = (void *)(base + l.waits),
 	    .places = ((1ull << 32) + config->instances_count - 1) / config->instances_count,
 	    .logged_count_max = config->batch_count_max,
 	    .crowd_round = 1,
@@ -129,81 +132,6 @@ requests_place_yield(struct requests *q, uint32_t cell)
 	pool_move(&q->pool, cell, q->pool.last);
 }
 
-/* "If the replica is not the primary, it relays the request to the primary." (4.1) */
-static void
-request_relay(struct requests *q, uint32_t cell, replica_set orderer, struct outbox *out)
-{
-	if (set_has(orderer, q->me->config.self) || orderer == 0)
-		return;
-	check((orderer & (orderer - 1)) == 0);
-	q->pool.cells[cell].relayed_ns = q->me->now_ns;
-	outbox_relay(out, outbox_send(out, orderer), pool_request(&q->pool, cell));
-}
-
-static void
-message_relay(const struct message *m, replica_set to, struct outbox *out)
-{
-	struct send *send = outbox_send(out, to);
-	outbox_grow(out, send, m->header->size);
-	cell_store_message(NULL, send->header, m);
-	send->flags = SEND_SEALED;
-}
-
-/* A leaky bucket: in an outage all requests are overdue. One large request fills it. */
-static bool
-broadcast_admit(struct requests *q, uint32_t size)
-{
-	uint64_t depth_ns = q->me->config.view_timeout_ns / 2;
-	uint64_t empty_ns =
-	    max_u64(q->retry_ns, q->me->now_ns) +
-	    (size <= POOL_SMALL_SIZE ? depth_ns / REQUESTS_BROADCASTS_MAX : depth_ns);
-	if (empty_ns > q->me->now_ns + depth_ns)
-		return false;
-	q->retry_ns = empty_ns;
-	return true;
-}
-
-/*
- * The first relay may be lost, or have gone to a former leader. The pause keeps a request from
- * bouncing between two replicas that take each other for the leader.
- *
- * The copy that is kept may have damaged MACs for others. So the retry itself is relayed; if a liar
- * may have sent it, only after a while.
- *
- * Where there is no leader to remind, the retry of any overdue request goes to all. That depends on
- * no state of the protocol, since this replica may be lagging, or the cluster busy with others.
- */
-static void
-request_repeated(
-    struct requests *q, const struct message *m, replica_set orderer, struct outbox *out)
-{
-	uint32_t cell = requests_client(q, m->header->sender)->cell - 1;
-	struct pool_cell *c = &q->pool.cells[cell];
-	const struct message_header *kept = pool_request(&q->pool, cell);
-	uint64_t now_ns = q->me->now_ns;
-	uint64_t timeout_ns = q->me->config.view_timeout_ns;
-	bool fragile = kept->proof == PROOF_VECTOR && kept->seq == m->header->seq;
-	q->repeated = true;
-	if (!q->reminds || orderer == 0) {
-		if (q->me->config.byzantine && member_others(q->me) != 0 &&
-		    kept->seq == m->header->seq && now_ns - c->arrived_ns > 2 * timeout_ns &&
-		    now_ns - c->relayed_ns >= timeout_ns / 2 &&
-		    broadcast_admit(q, m->header->size)) {
-			c->relayed_ns = now_ns;
-			message_relay(m, member_others(q->me), out);
-		}
-		return;
-	}
-	if (set_has(orderer, q->me->config.self) || !pool_is_free(&q->pool, cell) ||
-	    now_ns - c->relayed_ns < timeout_ns / REQUESTS_RELAY_PART)
-		return;
-	c->relayed_ns = now_ns;
-	if (fragile && (!q->me->config.byzantine || now_ns - c->arrived_ns > timeout_ns))
-		message_relay(m, orderer, out);
-	else
-		request_relay(q, cell, orderer, out);
-}
-
 /* Frees the cell of the newest request that came after `since_ns`, if one is large enough. */
 static void
 newest_evict(struct requests *q, uint32_t size, uint64_t since_ns)
@@ -217,7 +145,8 @@ newest_evict(struct requests *q, uint32_t size, uint64_t since_ns)
 	const struct message_header *h = pool_request(p, at - 1);
 	struct client_state *c = requests_client(q, h->sender);
 	/* Where a sequencer orders, the request may only have been passed on to it. */
-	if (!p->cells[at - 1].ordered || q->me->config.sequencers_count > 0) {
+	if (!p->cells[at - 1].ordered || p->cells[at - 1].deferred ||
+	    q->me->config.sequencers_count > 0) {
 		q->refused_ns[c - q->clients] = p->cells[at - 1].arrived_ns;
 	} else if (c->marked_in != q->round || c->marked < h->seq) {
 		c->marked = h->seq;
@@ -252,25 +181,6 @@ cell_take(struct requests *q, const struct client_state *c, const struct message
 	return cell;
 }
 
-/*
- * Requests that are authentic only here, or that a laggard never sees executed, could fill the pool
- * for good. Others are then relayed without a cell, at a bounded rate, since they may come back.
- */
-static void
-overflow_relay(struct requests *q, const struct message *m, replica_set orderer, struct outbox *out)
-{
-	uint64_t timeout_ns = q->me->config.view_timeout_ns;
-	replica_set to = (orderer != 0 ? orderer : q->me->everybody) & member_others(q->me);
-	/* The others have this one. If not, its client retries. */
-	if (orderer == 0 && (m->header->view & BFT_TO_ALL) != 0)
-		return;
-	if (to == 0 || q->me->now_ns - q->head_ns <= timeout_ns ||
-	    q->me->now_ns - q->overflow_ns < timeout_ns / REQUESTS_RELAY_PART)
-		return;
-	q->overflow_ns = q->me->now_ns;
-	message_relay(m, to, out);
-}
-
 static void
 request_keep(struct requests *q, const struct message *m, replica_set orderer, struct outbox *out)
 {
@@ -282,7 +192,7 @@ request_keep(struct requests *q, const struct message *m, replica_set orderer, s
 	uint32_t cell = c->cell != 0 ? pool_replace(&q->pool, c->cell - 1, m) : cell_take(q, c, m);
 	if (cell == UINT32_MAX) {
 		q->pool_full++;
-		overflow_relay(q, m, orderer, out);
+		relay_overflow(q, m, orderer, out);
 		return;
 	}
 	c->cell = cell + 1;
@@ -293,7 +203,7 @@ request_keep(struct requests *q, const struct message *m, replica_set orderer, s
 		pool_doubt(&q->pool, cell);
 		replies_recall(m->header->sender, m->header->seq, out);
 	}
-	request_relay(q, cell, orderer, out);
+	relay_first(q, cell, orderer, out);
 }
 
 /*
@@ -360,6 +270,14 @@ requests_take(struct requests *q, const struct message *m, replica_set orderer, 
 {
 	const struct message_header *h = m->header;
 	struct client_state *c = requests_client(q, h->sender);
+	if (__builtin_expect((h->view & BFT_WHOLE) != 0, 0) && relay_last_resort(q, m, out)) {
+		/* The others may want a signature, for a complaint that never came here. */
+		c->may_sign = true;
+		/* Those who complained of the client may have told this replica alone. */
+		if (h->proof != q->me->config.request_proof)
+			complaint_send(q, h->sender, true, out);
+		return;
+	}
 	requests_ease(q, c);
 	if ((__builtin_expect(q->me->now_ns < q->lenient_until_ns, 0) &&
 		!signature_judge(q, h, out)) ||
@@ -380,7 +298,7 @@ requests_take(struct requests *q, const struct message *m, replica_set orderer, 
 	}
 	const struct message_header *pending = requests_pending(q, h->sender);
 	if (pending != NULL && !supersedes(h, pending)) {
-		request_repeated(q, m, orderer, out);
+		relay_retry(q, m, orderer, out);
 		/* Nor did a full queue, or a state on its way, let the cache be asked for good. */
 		if (pending->seq == h->seq && q->pool.cells[c->cell - 1].doubtful)
 			replies_recall(h->sender, h->seq, out);
@@ -762,56 +680,6 @@ requests_look_again(struct requests *q)
 		at = q->pool.cells[at - 1].next;
 	if (at != 0)
 		q->recheck = 1;
-}
-
-void
-requests_remind(struct requests *q, replica_set orderer, struct outbox *out)
-{
-	uint64_t wait_ns = q->me->config.view_timeout_ns / REQUESTS_REMIND_PART;
-	check((orderer & (orderer - 1)) == 0);
-	q->reminds = RULE(BFT_UNREMINDED);
-	if (q->pool.first == 0 || orderer == 0 || orderer == replica_bit(q->me->config.self) ||
-	    q->me->now_ns - q->head_ns < wait_ns || !q->reminds)
-		return;
-	outbox_relay(out, outbox_send(out, orderer), pool_request(&q->pool, q->pool.first - 1));
-}
-
-/* 1 + the cell of the next overdue client by number: others could shift a place in the queue. */
-static uint32_t
-spread_next(struct requests *q)
-{
-	const struct pool *p = &q->pool;
-	uint32_t next = p->first;
-	uint32_t least = UINT32_MAX;
-	for (uint32_t at = p->first; at != 0; at = p->cells[at - 1].next) {
-		uint16_t gap = (uint16_t)(pool_request(p, at - 1)->sender - q->spread_client - 1);
-		if (gap < least &&
-		    q->me->now_ns - p->cells[at - 1].arrived_ns > q->me->config.view_timeout_ns) {
-			least = gap;
-			next = at;
-		}
-	}
-	q->spread_client = pool_request(p, next - 1)->sender;
-	return next;
-}
-
-bool
-requests_spread(struct requests *q, struct outbox *out)
-{
-	uint64_t timeout_ns = q->me->config.view_timeout_ns;
-	replica_set others = member_others(q->me);
-	bool wanted = q->repeated || q->spread_ns <= q->head_ns;
-	if (!wanted || q->pool.first == 0 || others == 0 ||
-	    q->me->now_ns - q->head_ns <= timeout_ns ||
-	    q->me->now_ns - q->spread_ns < timeout_ns / 2 || !RULE(BFT_UNREMINDED))
-		return false;
-	q->spreads = q->spread_ns <= q->head_ns ? 0 : q->spreads + 1;
-	q->spread_ns = q->me->now_ns;
-	q->repeated = false;
-	/* The oldest may be authentic only here, so every second turn goes round the pool. */
-	uint32_t at = q->spreads != 0 && q->spreads % 2 == 0 ? spread_next(q) : q->pool.first;
-	outbox_relay(out, outbox_send(out, others), pool_request(&q->pool, at - 1));
-	return true;
 }
 
 void

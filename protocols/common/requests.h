@@ -55,6 +55,15 @@ struct client_state {
 };
 static_assert(sizeof(struct client_state) == 72, "it is read for each request");
 
+/* A timer of relay_last_resort(). */
+struct relay_wait {
+	uint64_t timestamp;
+	uint64_t since_ns; /* 0: it starts with the next retry */
+	uint32_t turns;	   /* relays of this request */
+	bool differs;	   /* some retry had another MAC than the relayed copy */
+	uint8_t mac[MAC_SIZE];
+};
+
 /* What holds for all clients at once: see bft/signing.h. */
 enum signing_policy {
 	SIGNING_BY_CLIENT, /* only the complaints of each client count */
@@ -68,8 +77,9 @@ struct requests {
 	struct pool pool;
 	struct client_state *clients; /* of the slots that are this instance's, without gaps */
 	uint64_t places;	      /* 2^32 by the number of instances, rounded up */
-	uint64_t *refused_ns;  /* like `clients`: since when each has waited for a cell; 0: not */
-	uint64_t head_ns;      /* when the oldest pending request became that */
+	uint64_t *refused_ns; /* like `clients`: since when each has waited for a cell; 0: not */
+	struct relay_wait (*waits)[2]; /* like `clients`: for retries without and with MACs */
+	uint64_t head_ns;	       /* when the oldest pending request became that */
 	uint64_t written_ns;   /* when the last batch with requests was written; 0: none was */
 	uint64_t overflow_ns;  /* when a request was last relayed without a cell */
 	uint64_t spread_ns;    /* when requests_spread() last relayed one */

@@ -12,3 +12,9 @@ test('autobahn_slow_leader', sim_here,
 # An equivocator's turns run into the timeout.
 test('autobahn_failed_turns', sim_here, args: ['--replay', files('failed_turns.schedule')],
   suite: ['sim', 'simulated'], timeout: 300, env: untouched)
+# Relays of overdue requests must not take the whole uplink.
+test('autobahn_relay_storm', sim_here,
+  args: ['-m', 'autobahn', '--faults', 'none', '--plain', '-f', '2', '-t', '64', '-w', 'echo',
+    '--ops', '500', '--batch', '16', '--adaptive', '--network', files('narrow.txt'),
+    '--audit-every', '10000', '--no-shrink', '--steps', '2000000'],
+  suite: ['sim', 'simulated'], timeout: 300, env: untouched)

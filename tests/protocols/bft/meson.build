@@ -2,6 +2,7 @@
 protocol_units += {
   'bft_lives': files('unit_bft_lives.c'),
   'bft_queue': files('unit_bft_queue.c'),
+  'resignation': files('unit_resignation.c'),
   'bft_requests': files('unit_bft_requests.c'),
   'bft_resignation': files('unit_bft_resignation.c'),
   'bft_signing': files('unit_bft_signing.c'),

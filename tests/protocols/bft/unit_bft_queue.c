@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The rule of the request queue (common/requests.c), against a model, for all short histories. */
-#include "protocols/common/requests.h"
+#include "protocols/bft/intake.h"
 #include "tests/support/unit.h"
 
 enum { CLIENTS = 3, CELLS = 2, DEPTH = 5, MEMORY_SIZE = 1024 };
@@ -170,7 +170,73 @@ only_service_moves_a_client(void)
 	CU_ASSERT(yields_count > 0 && evictions_count > 0);
 }
 
+/* Replica 0 has one cell. Client 0 is correct, and names the silent replica 3. */
+enum { TIMEOUT_NS = 1000, SILENT = 3, TURNS = 100 };
+static struct carrier carriers[CLIENTS];
+static struct intake intake = {.requests = &w.requests, .carriers = carriers};
+static struct outbox no_outbox;
+
+static void
+intake_start(void)
+{
+	const struct protocol_config config = {.replicas_count = 4,
+	    .faults = 1,
+	    .instances_count = 1,
+	    .slots_count = CLIENTS,
+	    .held_max = 1,
+	    .view_timeout_ns = TIMEOUT_NS,
+	    .request_size_max = sizeof(struct message_header),
+	    .batch_size_max = MEMORY_SIZE};
+	memset(&w, 0, sizeof(w));
+	member_init(&w.me, &config);
+	requests_init(&w.requests, &w.me, w.memory);
+}
+
+static void
+intake_give(uint16_t client, uint64_t timestamp, uint64_t proposer)
+{
+	const struct message_header h = {.size = sizeof(h),
+	    .sender = client,
+	    .view = proposer << INTAKE_PROPOSER_SHIFT,
+	    .seq = timestamp};
+	const struct message m = {.header = &h, .body = (const void *)&h};
+	w.me.now_ns++;
+	intake_on_request(&intake, &m, true, &no_outbox);
+}
+
+static void
+held_back_request_keeps_its_place(void)
+{
+	bool served = false;
+	intake_start();
+	intake_give(1, 1, 0);
+	for (uint64_t turn = 1; turn < TURNS && !served; turn++) {
+		uint16_t next = (uint16_t)(1 + turn % 2);
+		intake_give(next, turn + 1, 0);
+		requests_executed(&w.requests, (uint16_t)(3 - next), turn);
+		intake_give(0, 1, SILENT);
+		intake_give(next, turn + 1, 0);
+		w.me.now_ns += TIMEOUT_NS / 2;
+		intake_tick(&intake, &no_outbox);
+		served = requests_pending(&w.requests, 0) != NULL && w.requests.pool.unordered == 1;
+	}
+	CU_ASSERT(served);
+}
+
+static void
+a_place_is_held_back_once(void)
+{
+	intake_start();
+	intake_give(1, 1, SILENT);
+	w.me.now_ns += TIMEOUT_NS / 2;
+	intake_tick(&intake, &no_outbox);
+	intake_give(1, 2, SILENT);
+	CU_ASSERT(w.requests.pool.unordered == 1 || requests_waited_ns(&w.requests) == 0);
+}
+
 static const struct unit_story stories[] = {
+    {"a held-back request keeps its place", held_back_request_keeps_its_place},
+    {"a place is held back once", a_place_is_held_back_once},
     {"only service moves a client", only_service_moves_a_client},
 };
 

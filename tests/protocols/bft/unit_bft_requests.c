@@ -152,6 +152,7 @@ request_flagged(uint16_t client, uint64_t timestamp, replica_set orderer, uint64
 	    .size = size,
 	};
 	struct message m = {.header = header, .body = (const uint8_t *)(header + 1)};
+	m.proof = m.body;
 	out_clear();
 	requests_take(&rig.requests, &m, orderer, &rig.out);
 }
@@ -706,7 +707,50 @@ spread_cannot_be_steered(void)
 	close_replica();
 }
 
+/* The orderer is this replica, so nothing else relays. */
+static void
+last_resort_relays_whatever_became_of_a_request(void)
+{
+	enum { PENDING, UNSIGNED, EXECUTED, QUEUED, STATES };
+	for (uint32_t state = PENDING; state < STATES; state++) {
+		open_replica(3);
+		rig.me.config.byzantine = rig.requests.reminds = true;
+		rig.requests.clients[CLIENT].must_sign = state == UNSIGNED;
+		rig.requests.clients[CLIENT].executed = state == EXECUTED;
+		for (uint32_t i = 1; i <= 300; i++) {
+			rig.me.now_ns += TIMEOUT_NS;
+			if (state == QUEUED)
+				rig.requests.head_ns = rig.me.now_ns;
+			request_flagged(CLIENT, 1, replica_bit(3), BFT_WHOLE);
+			bool relayed = rig.out.sends_count == 1 &&
+				       rig.out.sends[0].header->type == MESSAGE_REQUEST;
+			CU_ASSERT_EQUAL(
+			    relayed, state == QUEUED ? i == 258 : i == 10 || i % 34 == 28);
+		}
+		close_replica();
+	}
+}
+
+/* A laggard's pool stays full of requests that others have executed, and there is no leader. */
+static void
+stuck_pool_relays_to_all(void)
+{
+	open_replica(3);
+	rig.me.config.held_max = 1;
+	memset(rig.memory, 0, requests_size(&rig.me.config));
+	requests_init(&rig.requests, &rig.me, rig.memory);
+	request_comes(0, 1, 0);
+	rig.me.now_ns += 2ULL * TIMEOUT_NS;
+	request_comes(1, 1, 0);
+	CU_ASSERT_EQUAL(rig.requests.pool_full, 1);
+	CU_ASSERT_EQUAL(rig.out.sends_count, 1);
+	close_replica();
+}
+
 static const struct unit_story stories[] = {
+    {"a stuck pool relays to all", stuck_pool_relays_to_all},
+    {"the last resort relays whatever became of a request",
+	last_resort_relays_whatever_became_of_a_request},
     {"spread cannot be steered", spread_cannot_be_steered},
     {"older requests take no turn", older_requests_take_no_turn},
     {"overdue retries are relayed within limits", overdue_retries_are_relayed_within_limits},

@@ -387,7 +387,6 @@ void
 chain_seek(struct chain *r, struct outbox *out)
 {
 	const struct block *b = tree_find(&r->tree, r->high.head.digest32);
-	finality_advance(r, out);
 	chain_advance(r, out);
 	if (b != NULL)
 		chain_is_whole(r, b, out);
@@ -397,6 +396,8 @@ chain_seek(struct chain *r, struct outbox *out)
 	if (b != NULL && r->rules->commit_chain > 2 && b->justify.height > r->committed &&
 	    tree_justified(&r->tree, b) == NULL)
 		sync_want(r, &b->justify, out);
+	/* Last, since a liar can choose what this wants. */
+	finality_advance(r, out);
 }
 
 /* ---- our branch ----------------------------------------------------------------------------- */

@@ -173,6 +173,8 @@ finality_on_message(struct chain *r, const struct message *m, struct outbox *out
 	qc_keep(&r->finality.pending, &qc);
 	r->finality.view = max_u64(r->finality.view, qc.head.view);
 	finality_advance(r, out);
+	if (is_pending(r))
+		sync_want_of(r, m->header->sender, &qc.head, out);
 }
 
 /* The safety record that follows has the decision. */

@@ -226,6 +226,17 @@ forward_plan(struct chain *r, uint64_t view)
 	r->untold_spare |= replica_bit(leader_of(r, view)) & ~own_bit(r);
 }
 
+/*
+ * Leaders that wait for a sibling let their views fail. If that raised the timeout, a liar's long
+ * turn in one instance would earn it a long turn in the other, and so on.
+ */
+static bool
+sibling_is_to_blame(const struct chain *r)
+{
+	return has_siblings(r) && !r->me.config.stable_leader && r->executed < apply_due(r) &&
+	       r->candidate != r->view && r->passes <= STARVED_ROTATIONS;
+}
+
 void
 pacemaker_enter(struct chain *r, bool failed, struct outbox *out)
 {
@@ -260,10 +271,11 @@ pacemaker_enter(struct chain *r, bool failed, struct outbox *out)
 	r->timer_ns = r->me.now_ns - time_had(r, view);
 	bool tight = backoff_timeout_ns(&r->backoff, &r->me) < PACES_PER_TIMEOUT * r->pace_ns &&
 		     !view_is_skipped(r);
+	bool counts = failed && !sibling_is_to_blame(r);
 	r->view = view;
 	r->stuck_ticks = 0;
 	r->barren += failed;
-	if (failed && (++r->failures > 2u * config->faults || tight)) {
+	if (counts && (++r->failures > 2u * config->faults || tight)) {
 		backoff_on_failure(&r->backoff, BACKOFF_DOUBLINGS_MAX);
 		r->backoff.progress = 0;
 	}

@@ -14,14 +14,13 @@
 #include "protocols/common/outlines.h"
 
 enum {
-	UNCOMMITTED_MAX =
-	    8,		  /* heights above the committed one at which empty blocks become fillers */
-	TAIL_MAX = 2,	  /* uncommitted blocks at the end of an idle chain */
-	COMMIT_VIEWS = 4, /* good views in a row that show every replica a commit */
-	FINAL_PACES = 2,  /* usual views that final votes may take beside a round trip, ... */
-	FINAL_TICKS = 3,  /* ... but so many ticks at most */
-	ROOM_TICKS = 2,	  /* how long a leader waits for room, beside a round trip */
-	ROOM_PACES = 4,	  /* ... or so many usual views, within a quarter of a long timeout */
+	SPARE_HEIGHTS = 5, /* beyond those of a commit: then empty blocks become fillers */
+	TAIL_MAX = 2,	   /* uncommitted blocks at the end of an idle chain */
+	COMMIT_VIEWS = 4,  /* good views in a row that show every replica a commit */
+	FINAL_PACES = 2,   /* usual views that final votes may take beside a round trip, ... */
+	FINAL_TICKS = 3,   /* ... but so many ticks at most */
+	ROOM_TICKS = 2,	   /* how long a leader waits for room, beside a round trip */
+	ROOM_PACES = 4,	   /* ... or so many usual views, within a quarter of a long timeout */
 	SURPLUS_VIEWS = 4, /* how far ahead surplus requests go: further than propose_hint() */
 	LULL_PART = 4, /* of a view: so long do no requests come, where no more are on their way */
 };
@@ -512,8 +511,9 @@ propose_block(struct chain *r, struct outbox *out)
 	bool has_link = justified != NULL && block_is_filler(justified);
 	bool fill = may_fill(r) && !(has_tc && has_link);
 	uint32_t count = fill ? payload_measure(r, &batch_size) : 0;
+	uint32_t uncommitted_max = TAIL_MAX + 1 + protocol_table(&r->me.config, SPARE_HEIGHTS);
 	bool filler = count == 0 && RULE(CHAIN_NO_FILLERS) &&
-		      (heights_are_used_up(r) || height_next(r) > r->committed + UNCOMMITTED_MAX);
+		      (heights_are_used_up(r) || height_next(r) > r->committed + uncommitted_max);
 	struct block_head head = {
 	    .view = r->view,
 	    .height = height_next(r) - filler,

@@ -701,6 +701,8 @@ void sync_on_fetch(struct chain *r, const struct message *m);
 void sync_on_block(struct chain *r, const struct message *m, struct outbox *out);
 /* The block that this QC certifies is needed and not here: asks for it. */
 void sync_want(struct chain *r, const struct qc_head *head, struct outbox *out);
+/* The same; if all shared places are taken, `peer` is asked once. */
+void sync_want_of(struct chain *r, uint32_t peer, const struct qc_head *head, struct outbox *out);
 /* Has it been silent for longer than even an idle replica pauses between STATUS messages? */
 bool sync_is_absent(const struct chain *r, uint32_t replica);
 void sync_tick(struct chain *r, struct outbox *out);

@@ -30,9 +30,6 @@ struct answer {
 	struct qc deciding;
 };
 
-static void want_of_peer(
-    struct chain *r, uint32_t peer, const struct qc_head *head, struct outbox *out);
-
 /* ---- STATUS ------------------------------------------------------------------------ */
 
 static void
@@ -72,6 +69,7 @@ status_send(struct chain *r, struct outbox *out)
  * The peer has our highest QC, lacks a commit, and has given the view up. Perhaps nobody can show
  * it the deciding QC any more. Clients may need its reply, so the chain goes on until it commits.
  * Heartbeats mean that its timeout may be long; then an idle view does not wait for that.
+ * Nor does it if the highest QC may not show the commit: the peer may see no work at all.
  */
 static bool
 needs_another_commit(const struct chain *r, uint32_t peer, const struct chain_status *status)
@@ -79,8 +77,10 @@ needs_another_commit(const struct chain *r, uint32_t peer, const struct chain_st
 	uint64_t wait_ns = r->me.config.view_timeout_ns << HEARTBEAT_BACKOFF_FREE;
 	bool idle = !r->working && r->me.now_ns - r->timer_ns >= wait_ns;
 	bool patient = !has_final_votes(r) && set_has(r->heartbeat.heard, peer);
-	return status->committed < r->committed && status->high == r->high.head.view &&
-	       (r->timeouts[peer].entry.header.view == r->view || (idle && patient));
+	if (status->committed >= r->committed || status->high != r->high.head.view)
+		return false;
+	return r->timeouts[peer].entry.header.view == r->view ||
+	       (idle && (patient || chain_committed_for_all(r) < r->committed));
 }
 
 /*
@@ -270,7 +270,7 @@ sync_on_certificate(struct chain *r, const struct message *m, struct outbox *out
 		return;
 	uint64_t view = answer_view(r, &a);
 	if (!chain_admits(r, &a.high, view, out)) {
-		want_of_peer(r, m->header->sender,
+		sync_want_of(r, m->header->sender,
 		    chain_lacks(r, &a.high.head, max_u64(view, r->view)), out);
 		return;
 	}
@@ -351,8 +351,8 @@ sync_want(struct chain *r, const struct qc_head *head, struct outbox *out)
  * A liar can fill the shared places with QCs of abandoned blocks, and no tick asks again for the
  * branch of a refused QC. So the peer that has shown it is asked once, from a place of its own.
  */
-static void
-want_of_peer(struct chain *r, uint32_t peer, const struct qc_head *head, struct outbox *out)
+void
+sync_want_of(struct chain *r, uint32_t peer, const struct qc_head *head, struct outbox *out)
 {
 	struct want *w = &r->wants[CHAIN_WANTS_MAX + peer];
 	if (want_shared(r, head, out))
@@ -529,7 +529,7 @@ sync_on_block(struct chain *r, const struct message *m, struct outbox *out)
 		else if (place < CHAIN_WANTS_MAX)
 			sync_want(r, &b->parent, out);
 		else
-			want_of_peer(r, place - CHAIN_WANTS_MAX, &b->parent, out);
+			sync_want_of(r, place - CHAIN_WANTS_MAX, &b->parent, out);
 		return;
 	}
 	chain_on_fetched(r, b, out);

@@ -40,9 +40,9 @@ test('hotstuff_interval_of_one', sim_here,
     '--checkpoint-interval', '1', '--no-shrink'],
   suite: ['sim', 'simulated'], timeout: 300, env: untouched)
 
-# Stalls beside slow disks and links. Each file says what happens.
-foreach name : ['crowded_relay', 'hasty_voter', 'lagging_relay', 'slow_disks', 'slow_relay',
-  'slow_room', 'slow_siblings', 'slow_voter']
+# Stalls. Each file says what happens.
+foreach name : ['crowded_relay', 'hasty_voter', 'hidden_commit', 'lagging_relay', 'lone_demand',
+  'missed_demand', 'slow_disks', 'slow_relay', 'slow_room', 'slow_siblings', 'slow_voter']
   test('hotstuff_' + name, sim_here, args: ['--replay', files(name + '.schedule')],
     suite: ['sim', 'simulated'], timeout: 300, env: untouched)
 endforeach

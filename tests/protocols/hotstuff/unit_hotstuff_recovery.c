@@ -116,7 +116,83 @@ stale_request_keeps_failures(void)
 	CU_ASSERT(r->failures > 0);
 }
 
+/* Replica 2 gives view 1 up alone, and then takes itself for the next leader. */
+static void
+full_pool_hides_no_client(void)
+{
+	rig_open(1, false);
+	rig.config.held_max = 1;
+	rig.config.byzantine = rig.tampering = true;
+	for (uint16_t i = 0; i < rig.config.replicas_count; i++)
+		rig_start(i, false);
+	const struct draft request = {
+	    .type = MESSAGE_REQUEST, .view = BFT_WHOLE, .seq = 1, .body_size = 8};
+	struct packet retry = packet_forge(CLIENT, request);
+	packet_seal(&retry.header, KEY_CLIENT + CLIENT, 0);
+	struct packet junk = packet_forge(CLIENT + 1, request);
+	packet_seal(&junk.header, KEY_CLIENT + CLIENT + 1, 0);
+	for (size_t i = 0; i < rig.config.replicas_count; i++)
+		junk.bytes[sizeof(junk.header) + request.body_size + i * MAC_SIZE] ^= i != 2;
+	rig_give(2, junk);
+	rig_wait(64);
+	CU_ASSERT_FATAL(replica(2)->given_up == 1 && replica(2)->view == 1);
+	for (uint32_t i = 0; i < 100 && rig.nodes[1].written == 0; i++) {
+		rig_give(2, retry);
+		rig_wait(16);
+	}
+	CU_ASSERT_NOT_EQUAL(rig.nodes[1].written, 0);
+}
+
+/* The client reaches replica 2 and a liar, whose copies hold only at replica 2, and come first. */
+static void
+damaged_copies_hide_no_client(void)
+{
+	rig_open(1, false);
+	rig.config.byzantine = rig.tampering = true;
+	for (uint16_t i = 0; i < rig.config.replicas_count; i++)
+		rig_start(i, false);
+	struct draft request = {
+	    .type = MESSAGE_REQUEST, .view = BFT_WHOLE, .seq = 1, .body_size = 8};
+	struct packet retry = packet_forge(CLIENT, request);
+	packet_seal(&retry.header, KEY_CLIENT + CLIENT, 0);
+	struct packet copy = retry;
+	for (size_t i = 0; i < rig.config.replicas_count; i++)
+		copy.bytes[sizeof(copy.header) + request.body_size + i * MAC_SIZE] ^= i != 2;
+	request.proof = PROVEN_BY(PROOF_SIGNATURE);
+	struct packet signed_retry = packet_forge(CLIENT, request);
+	packet_seal(&signed_retry.header, KEY_CLIENT + CLIENT, 0);
+	for (uint32_t i = 0; i < 500 && rig.nodes[1].written == 0; i++) {
+		bool told = rig.nodes[2].last[BFT_MUST_SIGN].header.seq != 0;
+		rig_give(2, copy);
+		rig_give(2, copy);
+		rig_give(2, told && i % 2 == 0 ? signed_retry : retry);
+		rig_wait(16);
+	}
+	CU_ASSERT_NOT_EQUAL(rig.nodes[1].written, 0);
+}
+
+/* Or three failed views would give a liar the longest timeout of a past outage. */
+static void
+timeout_grows_anew_after_a_commit(void)
+{
+	static const uint64_t timeouts[] = {2, 2, 2, 4, 8, 16, 32, 64, 64};
+	rig_open(1, false);
+	struct chain *r = (struct chain *)rig.nodes[2].me;
+	r->backoff.doublings = BACKOFF_DOUBLINGS_MAX;
+	r->heartbeat.alive = r->me.everybody;
+	r->pace_ns = 1;
+	r->working = true;
+	for (uint32_t failures = 0; failures < sizeof(timeouts) / sizeof(timeouts[0]); failures++) {
+		r->failures = failures;
+		CU_ASSERT_EQUAL(pacemaker_deadline(r) - r->timer_ns,
+		    timeouts[failures] * r->me.config.view_timeout_ns);
+	}
+}
+
 static const struct unit_story stories[] = {
+    {"the timeout grows anew after a commit", timeout_grows_anew_after_a_commit},
+    {"damaged copies hide no client", damaged_copies_hide_no_client},
+    {"a full pool hides no client", full_pool_hides_no_client},
     {"a stale request keeps the failures", stale_request_keeps_failures},
     {"a starved lane keeps the failures", starved_lane_keeps_failures},
     {"recovery with lanes waits for a commit", recovery_with_lanes_waits_for_a_commit},

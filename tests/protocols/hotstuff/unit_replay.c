@@ -133,7 +133,7 @@ reads_see_what_was_written_without_read_only(void)
 		struct scenario s = {.mode = modes[i],
 		    .clients = 60,
 		    .operations = 100,
-		    .horizon_ns = 200 * MS,
+		    .horizon_ns = 150 * MS,
 		    .settings = {.reads = true},
 		    .rules = {
 			{.when = replicas_order_reads},

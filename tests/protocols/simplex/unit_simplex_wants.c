@@ -1,0 +1,67 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A liar shows a laggard finalizations of fillers that all have dropped. */
+#include "protocols/bft/chain/replica.h"
+
+#define RIG_MACHINE simplex_replica
+#include "protocols/simplex/simplex.h"
+#include "tests/protocols/bft/cluster_rig.h"
+
+enum { LIAR = 3, PEERS = 0xe };
+
+/* The liar can tell this by the FETCHes. */
+static bool
+is_wanted(const struct chain *r, const uint8_t *digest32)
+{
+	for (uint32_t i = 0; i < CHAIN_WANTS_MAX; i++) {
+		if (r->wants[i].height != 0 && digest_equal(r->wants[i].digest32, digest32))
+			return true;
+	}
+	return false;
+}
+
+/* These five stand for those that it has gathered by keeping its final votes to itself. */
+static struct packet
+stale_finalization(const struct chain *r)
+{
+	struct qc_kept qc = {.head = {.view = 1, .height = 1, .digest32 = {1}}};
+	while (is_wanted(r, qc.head.digest32))
+		qc.head.digest32[0]++;
+	qc.head.signers = signers_write(PEERS, qc.signatures64[3]);
+	for (uint16_t i = 1; i <= 3; i++) {
+		struct message_header h = vote_signed_header(&r->me, SIMPLEX_FINALIZE, &qc.head, i);
+		toy_proof(i, &h, qc.signatures64[i - 1], SIGNATURE_SIZE);
+	}
+	const struct draft draft = {
+	    .type = CHAIN_FINALIZATION, .body_size = qc_size(&qc.head), .body = &qc};
+	return packet_forge(LIAR, draft);
+}
+
+static void
+stale_finalizations_stop_no_fetch(void)
+{
+	rig_open(1, false);
+	const struct chain *r = (const struct chain *)rig.nodes[0].me;
+	rig.cut_off = replica_bit(0);
+	rig_request(PEERS);
+	rig_wait(16);
+	CU_ASSERT_FATAL(rig.nodes[1].written != 0);
+	rig.cut_off = 0;
+	rig.lossy = 1ULL << CHAIN_BLOCK;
+	for (uint32_t i = 0; r->high.head.view == 0; i++) {
+		CU_ASSERT_FATAL(i < 256);
+		rig_wait(1);
+	}
+	rig_wait(2);
+	for (uint32_t i = 0; i < 4096 && rig.nodes[0].written == 0; i++) {
+		rig.lossy = i < 32 ? rig.lossy : 0;
+		rig_give(0, stale_finalization(r));
+		rig_wait(1);
+	}
+	CU_ASSERT_NOT_EQUAL(rig.nodes[0].written, 0);
+}
+
+static const struct unit_story stories[] = {
+    {"stale finalizations stop no fetch", stale_finalizations_stop_no_fetch},
+};
+
+UNIT_MAIN("simplex wants", stories)

@@ -160,6 +160,7 @@ struct shard {
 	bool byzantine;	     /* as in its protocol's configuration */
 	uint8_t reply_proof; /* likewise */
 	bool remembering;    /* the owner's, at start: nothing that machines say leaves */
+	bool overdrawn;	     /* a step has exceeded machine.large_per_step: simulations fail */
 	uint32_t messages_count;
 	uint32_t claims_per_message; /* at most */
 	uint32_t result_inline_max;  /* bytes of the largest result that fits an envelope */
@@ -236,8 +237,9 @@ shard_step(struct shard *s, uint32_t machine, const struct event *event)
 	uint32_t large = out->large_count + s->config.machine->large_per_step;
 	s->config.machine->step(s->machines[machine], event, out);
 	/* Else there is no buffer one day. Each answer with a large result has one of its own. */
-	debug_check(out->large_count <= large || event->type == EVENT_EXECUTED);
-	(void)large;
+	if (__builtin_expect(out->large_count > large, 0) && event->type != EVENT_EXECUTED)
+		s->overdrawn = true;
+	debug_check(!s->overdrawn);
 	if (out->deliveries_count > delivered || out->notes_count > 0)
 		shard_stepped(s, machine, delivered);
 }

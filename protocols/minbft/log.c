@@ -79,11 +79,29 @@ minbft_log_digest(const struct minbft *r, uint64_t view, uint64_t seq)
 
 /* ---- slots ------------------------------------------------------------------------ */
 
+/* An own PREPARE that has not come back can only be repeated with its batch. */
+static bool
+slot_is_pinned(const struct minbft *r, const struct slot *s)
+{
+	const struct stream *own = &r->streams[r->me.config.self];
+	if (r->remembering || (!s->banks[0].pending && !s->banks[1].pending))
+		return false;
+	for (uint64_t c = own->at.counter + 1; c <= r->said.counter; c++) {
+		const struct entry *e = &own->ring[c % r->ring_size];
+		if (e->said.header.seq == c && e->said.header.type == MINBFT_PREPARE &&
+		    !e->sealed && e->after.slot == s->seq)
+			return true;
+	}
+	return false;
+}
+
 bool
 minbft_log_holds(const struct minbft *r, uint64_t seq)
 {
 	uint64_t stable = r->checkpoints.stable;
-	return seq > stable && seq - stable <= r->slots_count;
+	const struct slot *s = &r->slots[seq % r->slots_count];
+	return seq > stable && seq - stable <= r->slots_count &&
+	       (s->seq == seq || !slot_is_pinned(r, s));
 }
 
 struct slot *
@@ -339,6 +357,9 @@ is_right(struct minbft *r, uint64_t view, uint64_t seq, bool late)
 		body_want(r, s, h->digest);
 		return false;
 	}
+	/* A rival that nobody has would be asked for in the place of later slots' batches. */
+	if (!s->decided)
+		memcpy(s->wanted32, h->digest, 32);
 	/* f + 1 have accepted it, and one of them is correct. */
 	if (s->decided && digest_equal(s->final32, h->digest))
 		return true;

@@ -71,16 +71,16 @@ static void
 bodies_fetch(struct minbft *r, bool again, struct outbox *out)
 {
 	uint32_t count = 0;
+	uint32_t most = protocol_table(&r->me.config, FETCHES_PER_STEP);
 	uint64_t end = r->checkpoints.stable + r->slots_count;
 	replica_set holders = replica_bit(minbft_primary(r, r->said.view));
 	if (reorder_is_assumed(&r->me) || member_others(&r->me) == 0)
 		return;
-	for (uint64_t seq = r->checkpoints.stable + 1; count < FETCHES_PER_STEP && seq <= end;
-	     seq++) {
+	for (uint64_t seq = r->checkpoints.stable + 1; count < most && seq <= end; seq++) {
 		struct slot *s = minbft_log_find(r, seq);
 		if (s == NULL)
 			continue;
-		if (s->decided && seq > r->executed && minbft_log_body(r, s, s->final32) == NULL)
+		if (s->decided)
 			memcpy(s->wanted32, s->final32, 32);
 		if (digest_is_zero(s->wanted32) || minbft_log_body(r, s, s->wanted32) != NULL ||
 		    (s->want.tries != 0 && !again) || !fetch_is_due(&r->fetcher, &s->want))
@@ -114,12 +114,12 @@ tick_next_ns(struct minbft *r, bool moved)
 
 /* A view change takes f + 1 expired timers, and the client may reach fewer replicas than that. */
 static void
-request_spread(struct minbft *r, struct outbox *out)
+request_spread(struct minbft *r, bool stalled, struct outbox *out)
 {
 	/* A step has room for one large message, which minbft_stream_repeat() may need. */
 	bool room = r->streams[r->me.config.self].at.counter >= r->said.counter;
 	if (!room || !requests_spread(&r->requests, out))
-		requests_remind(&r->requests, minbft_orderer(r), out);
+		requests_remind(&r->requests, room || !stalled ? minbft_orderer(r) : 0, out);
 }
 
 /* Execution can go on without a stream that has a gap, so the hindmost stream is what counts. */
@@ -160,7 +160,7 @@ minbft_repair_tick(struct minbft *r, struct outbox *out)
 	    &(struct heartbeat_status){.recovering = r->silent, .progressed = moved}, out);
 	requests_look_again(&r->requests);
 	minbft_view_tick(r, out);
-	request_spread(r, out);
+	request_spread(r, stalled, out);
 	r->awake_ns += r->tick_at_ns - r->me.now_ns;
 	if (stalled) {
 		minbft_stream_repeat(r, out);
@@ -171,6 +171,9 @@ minbft_repair_tick(struct minbft *r, struct outbox *out)
 		checkpoints_catch_up(&r->checkpoints, out);
 	minbft_checkpoint_expire(r, out);
 	bodies_fetch(r, true, out);
+	/* A censor's old PREPAREs could hide that f + 1 have left, however long this timer is. */
+	r->status |= r->requests.pool.count > 0 &&
+		     r->me.now_ns - r->requests.head_ns > r->me.config.view_timeout_ns;
 	/* Nothing follows a VIEW-CHANGE, so its loss leaves no gap. */
 	r->advancing = (patient || (r->executed != r->tick_executed && !streams_wait(r))) &&
 		       minbft_active(r) && !r->status && r->asked <= r->said.change;

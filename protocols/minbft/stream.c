@@ -309,7 +309,8 @@ stream_advance(struct minbft *r, uint32_t who)
 	 */
 	if (e->said.header.type == MINBFT_PREPARE && who == r->me.config.self)
 		minbft_log_name(r, to.slot, &e->said.header);
-	if (to.slot > r->committed)
+	/* An own PREPARE may have pinned the place of the next slot. */
+	if (to.slot > r->committed || who == r->me.config.self)
 		r->counts = true;
 	if (e->said.header.type == MINBFT_NEW_VIEW)
 		start_read(e);
@@ -443,9 +444,25 @@ minbft_stream_tracks_hold(
 	return true;
 }
 
+/* Own PREPAREs up to `last` will never be read, so nothing else would free their banks. */
+static void
+prepares_skip(struct minbft *r, uint64_t last)
+{
+	uint32_t self = r->me.config.self;
+	for (uint64_t c = r->streams[self].at.counter + 1; c <= last; c++) {
+		const struct entry *e = place_of(r, self, c);
+		if (e->said.header.type != MINBFT_PREPARE)
+			continue;
+		struct body *b = minbft_log_name(r, e->after.slot, &e->said.header);
+		if (b != NULL && !e->sealed)
+			*b = (struct body){0};
+	}
+}
+
 void
 minbft_stream_cover(struct minbft *r, const struct track *tracks)
 {
+	prepares_skip(r, min_u64(tracks[r->me.config.self].counter, r->said.counter));
 	for (uint32_t i = 0; i < r->me.config.replicas_count; i++) {
 		struct stream *s = &r->streams[i];
 		if (tracks[i].counter < s->base.counter)

@@ -755,6 +755,8 @@ unit_audit(struct sim_unit *unit)
 	bool audited = every <= 1 || (unit->bursts + node->sim->config->seed) % every == 0;
 	for (uint32_t i = 0; audited && i < s->config.machines_count; i++)
 		node->machine->audit(s->machines[i]);
+	if (s->overdrawn)
+		sim_fail(node->sim, "memory: node %u exceeds large_per_step", node->index);
 	int64_t known = s->outbox.sends_ready;
 	if (node->disk != NULL)
 		known += unit->pillar != NULL ? unit->pillar->durable.count

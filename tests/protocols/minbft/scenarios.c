@@ -381,6 +381,40 @@ own_prepare_never_returns(void)
 	});
 }
 
+static bool
+own_prepares_drop(struct sim *sim)
+{
+	struct sim_unit *unit = &sim->nodes[0].units[0];
+	uint32_t count = unit->inbox_count;
+	unit->inbox_count = 0;
+	for (uint32_t i = 0; i < count; i++) {
+		struct packet *p = unit->inbox[(unit->inbox_first + i) % SIM_INBOX_MAX];
+		const struct message_header *h = (const void *)p->data;
+		if (h->type == MINBFT_PREPARE && h->view == 0)
+			packet_release(p);
+		else
+			unit->inbox[(unit->inbox_first + unit->inbox_count++) % SIM_INBOX_MAX] = p;
+	}
+	return unit->inbox_count < count;
+}
+
+static void
+own_prepare_loses_its_slot(void)
+{
+	tell((struct scenario){
+	    .story = "a primary's own PREPARE is lost until the others have gone round the log",
+	    .disk = true,
+	    .lost = R(1),
+	    .batch = 1,
+	    .rules =
+		{
+		    {.at_ns = 600 * MS},
+		    {.at_ns = 20 * MS, .until = 1, .times = UINT32_MAX, .when = own_prepares_drop},
+		    {.at_ns = 900 * MS, CRASH(R(1))},
+		},
+	});
+}
+
 /* ---- counter values -------------------------------------------------------------------------- */
 
 /* What a lying primary does to the body of its PREPAREs; NULL: nothing. */
@@ -735,6 +769,62 @@ batches_are_lost_for_long(void)
 	}
 }
 
+/* Large messages to oneself do not pass through the inbox. */
+static bool
+own_large_toggle(struct sim *sim)
+{
+	struct shard *s = node_shard(&sim->nodes[0]);
+	if (s->loops_count != 0)
+		return false;
+	s->config.loops_max = s->config.loops_max == 0 ? SHARD_LOOPS_MAX : 0;
+	return true;
+}
+
+static void
+own_prepare_meets_a_reminder(void)
+{
+	tell((struct scenario){
+	    .story = "a former primary repeats a large PREPARE while a large request waits",
+	    .disk = true,
+	    .mtu = 1500,
+	    .value_size = 8000,
+	    .rules =
+		{
+		    {.at_ns = 20 * MS, .when = own_large_toggle},
+		    {.at_ns = 600 * MS, .when = own_large_toggle},
+		    {.from = R(1), .to = R(0), .act = SCENARIO_DELAY, .amount = 8 * MS},
+		},
+	});
+}
+
+static bool
+banks_judge(struct sim *sim)
+{
+	const struct minbft *r = replica_of(sim, 0);
+	if (r->streams[0].at.counter < r->said.counter)
+		return false;
+	for (uint64_t i = 0; i < r->slots_count; i++) {
+		if (r->slots[i].banks[0].pending || r->slots[i].banks[1].pending)
+			sim_fail(sim, "a bank awaits a PREPARE that will never be read");
+	}
+	return false;
+}
+
+static void
+own_prepare_is_covered(void)
+{
+	tell((struct scenario){
+	    .story = "a checkpoint covers a PREPARE that its sender has never read",
+	    .batch = 1,
+	    .rules =
+		{
+		    {.at_ns = 20 * MS, .times = UINT32_MAX, .when = own_prepares_drop},
+		    {.type = MINBFT_LOG, .to = R(0), .act = SCENARIO_DROP},
+		    {.when = banks_judge, .optional = true},
+		},
+	});
+}
+
 static const struct unit_story stories[] = {
     STORY(member_understates_its_log),
     STORY(member_wraps_its_slot),
@@ -744,6 +834,7 @@ static const struct unit_story stories[] = {
     STORY(liar_buries_its_new_view),
     STORY(own_vote_is_unwritten),
     STORY(own_prepare_never_returns),
+    STORY(own_prepare_loses_its_slot),
     STORY(primary_lists_stale_tracks),
     STORY(primary_lists_receding_tracks),
     STORY(checkpoint_precedes_a_predicted_view),
@@ -752,6 +843,8 @@ static const struct unit_story stories[] = {
     STORY(liar_replays_a_fetch),
     STORY(backup_is_unheard),
     STORY(batches_are_lost_for_long),
+    STORY(own_prepare_meets_a_reminder),
+    STORY(own_prepare_is_covered),
 };
 
 UNIT_MAIN("minbft_faults", stories)

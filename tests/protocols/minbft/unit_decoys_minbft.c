@@ -159,9 +159,126 @@ decoys_displace_batches(void)
 	decoys_tell(s);
 }
 
+static void
+resignation_forge(struct scenario_letter *l)
+{
+	const struct minbft *r = replica_of(l->sim, l->to);
+	struct message_header *h = l->letter->header;
+	struct resignation_note note = {.view = r->said.change, .turns = h->sender == 0 ? 2 : 3};
+	h->type = MINBFT_HEARTBEAT;
+	h->view = 1 << 3 | (r->me.wall_us + l->number) << 8; /* FLAG_RESIGNS, and a number */
+	memcpy(h->digest, &note, sizeof(note));
+	l->letter->body_size = 0;
+}
+
+static void
+any_view_request(struct scenario_letter *l)
+{
+	l->letter->header->type = MINBFT_REQ_VIEW_CHANGE;
+	l->letter->header->view = 1000000;
+	l->letter->body_size = 0;
+}
+
+static bool
+correct_one_has_led(struct sim *sim)
+{
+	return replica_of(sim, 1)->said.view > 0;
+}
+
+#define FORGES(what, who, whom)                                                           \
+	.at_ns = 20 * MS, .every_ns = 8 * MS, .times = UINT32_MAX, .act = SCENARIO_FORGE, \
+	.mutate = (what), .fault = {.from = (who), .to = (whom)}
+
+static void
+liars_trade_the_lead(void)
+{
+	tell((struct scenario){
+	    .story = "two liars resign in each other's favour, each to another replica",
+	    .faults = 2,
+	    .faulty = R(0) | R(2),
+	    .horizon_ns = 600 * MS,
+	    .rules =
+		{
+		    {.at_ns = 20 * MS, CRASH(R(0) | R(2))},
+		    {FORGES(any_view_request, R(0), R(1) | R(3) | R(4))},
+		    {FORGES(any_view_request, R(2), R(1) | R(3) | R(4))},
+		    {FORGES(resignation_forge, R(0), R(1))},
+		    {FORGES(resignation_forge, R(2), R(3))},
+		    {.when = correct_one_has_led},
+		},
+	});
+}
+
+enum { STOCK = 512, STOCK_BURST = 8 };
+static struct packet *stock[STOCK];
+static uint32_t stock_sealed, stock_dripped;
+
+static bool
+stock_reset(struct sim *sim)
+{
+	(void)sim;
+	while (stock_dripped < stock_sealed)
+		packet_release(stock[stock_dripped++]);
+	stock_sealed = stock_dripped = 0;
+	return true;
+}
+
+/* Replica 1 soon has all, and a VIEW-CHANGE. Replica 2 has the longer timeout, and gets drops. */
+static bool
+stock_drip(struct sim *sim)
+{
+	const struct statement leave = {.type = MINBFT_VIEW_CHANGE, .view = 3};
+	struct minbft *r = node_shard(&sim->nodes[2])->machines[0];
+	r->backoff.doublings = BACKOFF_DOUBLINGS_MAX;
+	r->peers[0].linked_ns = r->awake_ns;
+	for (uint32_t i = 0; i < STOCK_BURST && stock_sealed < STOCK; i++) {
+		struct packet *p =
+		    empty_prepare(sim, (struct prepare_head){.slot = forged_slot + stock_sealed});
+		stock[stock_sealed++] = p;
+		p->references++;
+		link_pass(sim, 0, 1, p);
+		if (stock_sealed == STOCK)
+			link_pass(sim, 0, 1, seal(sim, &leave));
+	}
+	link_pass(sim, 0, 2, stock[stock_dripped++]);
+	return true;
+}
+
+static bool
+last_has_followed(struct sim *sim)
+{
+	return replica_of(sim, 2)->said.change > 0;
+}
+
+static void
+liar_hides_that_it_has_left(void)
+{
+	tell((struct scenario){
+	    .story = "f + 1 have left, but a replica that gets old PREPAREs is never told",
+	    .faulty = R(0),
+	    .fifo = true,
+	    .horizon_ns = 260 * MS,
+	    .settings = {.checkpoint_interval = 1024},
+	    .rules =
+		{
+		    {.when = stock_reset},
+		    {.at_ns = 20 * MS, .when = is_calm, CRASH(R(0))},
+		    {.after = 2,
+			.at_ns = 20 * MS,
+			.every_ns = MS / 2,
+			.times = STOCK,
+			.when = stock_drip},
+		    {.when = last_has_followed},
+		},
+	});
+	stock_reset(NULL);
+}
+
 static const struct unit_story stories[] = {
     STORY(liar_answers_with_decoys),
     STORY(decoys_displace_batches),
+    STORY(liars_trade_the_lead),
+    STORY(liar_hides_that_it_has_left),
 };
 
 UNIT_MAIN("decoys_minbft", stories)

@@ -11,6 +11,11 @@
  */
 #include "protocols/neobft/replica.h"
 
+enum {
+	LATE_PROOFS_MAX = 8,
+	ATTEMPT_PART = 4, /* of the timeout: so long a leader tries to get a late proof's state */
+};
+
 static uint32_t
 signatures_size(uint64_t signers)
 {
@@ -114,6 +119,32 @@ is_held(const struct neobft *r, uint64_t rank)
 }
 
 /*
+ * A liar that withholds its confirmation is the only one with the proof. If it shows that to one
+ * replica in the next view, the correct ones differ in rank. That view fails, and leaves the liar
+ * with another proof. So after several late proofs the leader alone decides on them, before its
+ * offer. With a timeout that is long enough, no correct replica then has a higher rank than it.
+ */
+bool
+neobft_leader_chooses_rank(const struct neobft *r)
+{
+	return r->late_proofs >= protocol_table(&r->me.config, LATE_PROOFS_MAX);
+}
+
+static bool
+is_optional(const struct neobft *r, uint64_t rank)
+{
+	return r->me.view >= rank && r->peers[neobft_leader(r)].rank < rank && !is_held(r, rank) &&
+	       RULE(NEOBFT_ADOPTS_UNHELD);
+}
+
+static bool
+is_declined(const struct neobft *r, uint64_t rank)
+{
+	return neobft_leader_chooses_rank(r) && is_optional(r, rank) &&
+	       (neobft_leader(r) != r->me.config.self || r->offered.present);
+}
+
+/*
  * Can the view that is being changed to do without this rank? Then q replicas have left that view
  * without entering it, so nothing was answered there.
  */
@@ -121,8 +152,13 @@ static bool
 is_bypassed(const struct neobft *r, uint64_t rank)
 {
 	uint32_t count = 0;
-	if (r->me.view < rank || r->peers[neobft_leader(r)].rank >= rank || is_held(r, rank) ||
-	    !RULE(NEOBFT_ADOPTS_UNHELD))
+	/* After the highest proof, which may be a decoy, each replica's rank has a turn. */
+	uint64_t n = r->me.config.replicas_count;
+	uint64_t turn_ns = neobft_timeout_ns(r) / ATTEMPT_PART / n + 1;
+	uint64_t turn = (r->me.now_ns - r->change_ns) / turn_ns;
+	bool tries = neobft_leader_chooses_rank(r) && neobft_leader(r) == r->me.config.self &&
+		     (turn < n || (turn < 2 * n && r->peers[turn - n].stand.leaving.rank == rank));
+	if (!is_optional(r, rank) || tries)
 		return false;
 	for (uint32_t i = 0; i < r->me.config.replicas_count; i++) {
 		const struct stand *stand = &r->peers[i].stand;
@@ -149,7 +185,11 @@ neobft_begin_advance(struct neobft *r, struct outbox *out)
 	bool undone = !r->me.config.durable && r->executed != state.seq;
 	/* A new member may be fetching the epoch's opening state, which the holders will drop. */
 	bool baseless = r->start.rank == 0 && r->moving && is_held(r, state.rank);
-	if (can_build(r, next) && !baseless && (RULE(NEOBFT_ADOPTS_UNHELD) || !undone)) {
+	/* A transfer may take many views, and every quorum may need its source. */
+	bool declined =
+	    is_declined(r, state.rank) && (r->fetching.rank != state.rank || r->offered.present);
+	if (can_build(r, next) && !baseless && !declined &&
+	    (RULE(NEOBFT_ADOPTS_UNHELD) || !undone)) {
 		const uint8_t *built32 =
 		    RULE(NEOBFT_STATE_KEPT) ? build(r, state.seq, out) : state.state32;
 		if (built32 == NULL || !lasts)
@@ -160,7 +200,8 @@ neobft_begin_advance(struct neobft *r, struct outbox *out)
 			return;
 		}
 	}
-	if (is_bypassed(r, state.rank)) {
+	if (declined || is_bypassed(r, state.rank)) {
+		r->starting &= !declined;
 		r->next.head.start.rank = 0;
 		neobft_sync_catch_up(r, out);
 		return;
@@ -178,7 +219,13 @@ static void
 proof_take(struct neobft *r, const struct begun *begun, struct outbox *out)
 {
 	uint64_t rank = begun->head.start.rank;
-	if (rank <= r->start.rank || rank <= r->next.head.start.rank || r->arrived ||
+	if (rank <= r->start.rank)
+		return;
+	if (rank <= r->me.view && rank != r->next.head.start.rank && r->proof_view < r->me.view) {
+		r->late_proofs++;
+		r->proof_view = r->me.view;
+	}
+	if (rank <= r->next.head.start.rank || r->arrived || is_declined(r, rank) ||
 	    is_bypassed(r, rank))
 		return;
 	r->next = *begun;

@@ -445,6 +445,8 @@ neobft_remember_resume(struct neobft *r, struct outbox *out)
 	neobft_log_restart(r);
 	if (r->stranded)
 		neobft_sync_catch_up(r, out);
+	else if (r->active && r->executed == start->seq && start->seq != 0)
+		neobft_sync_taken(r, start->seq, start->state32, out);
 }
 
 /* Has it voted in the log's view, with a state that came from `settled` by this log alone? */

@@ -194,6 +194,8 @@ struct neobft {
 	uint8_t tail32[32]; /* that state's digest, once it is executed */
 	uint64_t change_ns; /* when the change began */
 	struct backoff backoff;
+	uint64_t proof_view;  /* the last in which a late proof came */
+	uint64_t late_proofs; /* views in which one came, since a view has lasted long */
 	uint64_t early_pings; /* leader: challenges that may have preceded the pause */
 	struct churn churn;
 	struct lag log_lag;
@@ -413,6 +415,7 @@ void neobft_view_tick(struct neobft *r, struct outbox *out);
 void neobft_begin_make(struct neobft *r, struct outbox *out);
 /* Builds or fetches the state of r->next, and adopts that beginning. Call until done. */
 void neobft_begin_advance(struct neobft *r, struct outbox *out);
+bool neobft_leader_chooses_rank(const struct neobft *r);
 /* Replaces the log by that of r->next. */
 void neobft_begin_adopt(struct neobft *r, struct outbox *out);
 /* Says to all, itself included, what it has confirmed. */

@@ -56,6 +56,8 @@ neobft_view_leave(struct neobft *r, uint64_t view, struct outbox *out)
 	r->change_ns = r->me.now_ns;
 	backoff_on_failure(&r->backoff, r->futile ? 1 : BACKOFF_DOUBLINGS_MAX);
 	r->futile = false;
+	/* A liar may have fed this replica alone, and the pause needs all correct ones. */
+	r->overrun |= churn_is_high(&r->churn);
 	r->quorum_ns = 0;
 	r->figures.view_changes++;
 	r->news |= NEOBFT_NEWS_SAID;
@@ -105,7 +107,8 @@ neobft_view_stand(struct neobft *r, struct outbox *out)
 {
 	struct peer *self = neobft_self(r);
 	r->stand_due = false;
-	if (r->silent)
+	/* A state that has arrived will be adopted: the leader must wait for that rank. */
+	if (r->silent || (r->arrived && neobft_leader_chooses_rank(r)))
 		return;
 	self->stand = (struct stand){
 	    .view = r->me.view,
@@ -218,19 +221,36 @@ is_unlinked(const struct neobft *r, uint64_t replica)
 	return (counted & replica_bit((uint32_t)replica)) == 0;
 }
 
+/* A slow disk is waited for, but not one that takes far longer than it ever has. */
+static bool
+may_take_part(const struct neobft *r, uint32_t replica)
+{
+	const struct peer *p = &r->peers[replica];
+	uint64_t limit_ns = 2 * r->me.config.view_timeout_ns + 4 * p->write_ns;
+	bool hangs = p->stuck_ns != 0 && r->me.now_ns - p->stuck_ns > limit_ns;
+	return hangs ? !is_unlinked(r, replica) : is_linked(r, replica);
+}
+
 /*
  * A liar may have sent its VIEW-CHANGE to the leader alone, so the others can only be expected to
  * accept an end that all correct replicas' bounds allow. Raises `end` to the highest bound up to
  * which the leader can supply the log. True: that covers all replicas that are reachable.
+ * `end` becomes UINT64_MAX if the leader has to wait, however long.
  */
 static bool
 end_extend(const struct neobft *r, uint64_t *end)
 {
 	uint64_t supplied = r->unproven != 0 && r->unproven <= r->top ? r->unproven - 1 : r->top;
+	/* The others may not know that the anchor is stable, and so have less room. */
+	if (r->anchor > r->start.seq)
+		supplied = min_u64(supplied, max_u64(r->bound, r->anchor + 2 * r->interval));
 	uint32_t count = 0;
 	for (uint32_t i = 0; i < r->me.config.replicas_count; i++) {
 		const struct stand *stand = &r->peers[i].stand;
 		bool current = stand_counts(r, stand);
+		/* It may be a liar's bound, which the missing VIEW-CHANGE would replace. */
+		if (*end > supplied && !current && may_take_part(r, i))
+			*end = UINT64_MAX;
 		/* A slow replica is not waited for, but its bound is that of the last view. */
 		bool slow = is_linked(r, i) && stand->leaving.rank == r->start.rank;
 		if ((current || slow) && stand->bound <= supplied)
@@ -272,8 +292,17 @@ offer_make(struct neobft *r)
 		r->early_pings = r->challenges;
 	if (r->overrun && s->answered <= r->early_pings)
 		return;
+	/* Whoever is missing may have a higher rank, which only the leader can spread. */
+	bool choosing =
+	    neobft_leader_chooses_rank(r) && r->me.now_ns - r->change_ns < neobft_timeout_ns(r) / 2;
+	for (uint32_t i = 0; choosing && i < r->me.config.replicas_count; i++) {
+		if (is_linked(r, i) && !stand_counts(r, &r->peers[i].stand))
+			return;
+	}
 	bool waited = r->me.now_ns - r->quorum_ns >= neobft_timeout_ns(r) / GRACE_PART;
 	if ((RULE(NEOBFT_END_LEAST) && !end_extend(r, &end) && !waited) || end < r->anchor)
+		return;
+	if (end > r->top)
 		return;
 	r->offered.present = true;
 	r->offered.seq = end;
@@ -380,16 +409,6 @@ is_starved(const struct neobft *r)
 	return !neobft_log_is_fed(r) ||
 	       (is_outrun(r) && (r->top == r->start.seq || !some_peer_is_ahead(r)) &&
 		   r->me.now_ns - r->top_ns > r->me.config.view_timeout_ns);
-}
-
-/* A slow disk is waited for, but not one that takes far longer than it ever has. */
-static bool
-may_take_part(const struct neobft *r, uint32_t replica)
-{
-	const struct peer *p = &r->peers[replica];
-	uint64_t limit_ns = 2 * r->me.config.view_timeout_ns + 4 * p->write_ns;
-	bool hangs = p->stuck_ns != 0 && r->me.now_ns - p->stuck_ns > limit_ns;
-	return hangs ? !is_unlinked(r, replica) : is_linked(r, replica);
 }
 
 /* Its sequencer has restarted, or this replica has taken another log since it confirmed. */
@@ -539,6 +558,11 @@ neobft_view_tick(struct neobft *r, struct outbox *out)
 		r->trusted_ns = r->me.now_ns;
 	if (!r->active || !is_outrun(r))
 		r->kept_ns = r->me.now_ns;
+	/* Liars can feign progress, but not a view that outlasts every timer. */
+	uint64_t calm_ns =
+	    max_u64(CHURN_CALM_TIMEOUTS * r->me.config.view_timeout_ns, 4 * neobft_timeout_ns(r));
+	if (r->active && r->me.now_ns - r->change_ns >= calm_ns)
+		r->late_proofs = 0;
 	/* Retries during a slow view change could do that every time. */
 	if (r->active)
 		r->overrun = is_outrun(r) || (r->overrun && r->stable <= r->start.seq);

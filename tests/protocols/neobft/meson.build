@@ -14,8 +14,8 @@ protocol_mutants += {
 
 test('neobft_faults', executable('neobft_faults', 'scenarios.c', kwargs: sim_build),
   suite: ['unit', 'simulated'], timeout: 900, env: untouched)
-test('neobft_unvoted', sim_here, args: ['--replay', files('unvoted.schedule')],
-  suite: ['sim', 'simulated'], timeout: 300, env: untouched)
-test('neobft_pause_late', sim_here, args: ['--replay', files('pause_late.schedule')],
-  suite: ['sim', 'simulated'], timeout: 300, env: untouched)
+foreach name : ['unvoted', 'pause_late', 'no_room', 'no_room_late']
+  test('neobft_' + name, sim_here, args: ['--replay', files(name + '.schedule')],
+    suite: ['sim', 'simulated'], timeout: 300, env: untouched)
+endforeach
 attacked_modes += 'neobft'

@@ -311,6 +311,16 @@ cut_below_a_built_beginning_is_checked(void)
 }
 
 static void
+failing_views_call_for_the_pause(void)
+{
+	life_start(0, 0);
+	step((struct event){.type = EVENT_TIMEOUT});
+	rig.r->churn.count = CHURN_VIEWS;
+	peers_say(NEOBFT_WISH, 2, NULL);
+	CU_ASSERT(rig.r->overrun);
+}
+
+static void
 one_number_does_not_avert_the_pause(void)
 {
 	life_start(0, 0);
@@ -334,8 +344,138 @@ one_number_does_not_avert_the_pause(void)
 	}
 }
 
+/* Its peers keep the sequencer paused until they have this vote. */
+static void
+restart_votes_for_the_beginning(void)
+{
+	life_start(0, 0);
+	proof_show(1, 7);
+	rig.unsaved = true;
+	state_move(7);
+	life_start(7, rig.records_count);
+	life_resume(2);
+	bool voted = false;
+	for (uint32_t i = 0; i < NEOBFT_VOTES_KEPT; i++)
+		voted |= rig.r->peers[0].votes[i].rank == 2 && rig.r->peers[0].votes[i].seq == 7;
+	CU_ASSERT(neobft_speaks(rig.r) && voted);
+}
+
+/* Each view's proof comes in the next view. Returns the rank that this replica then has. */
+static uint64_t
+late_proofs_show(uint64_t last_view)
+{
+	life_start(0, 0);
+	proof_show(0, 1);
+	step((struct event){.type = EVENT_TIMEOUT});
+	step((struct event){.type = EVENT_EXECUTED,
+	    .executed = {.seq = 1, .state_digest32 = STATE32, .last = true}});
+	for (uint64_t view = 2; view <= last_view; view++) {
+		rig.records_count = 0;
+		peers_say(NEOBFT_WISH, view, NULL);
+		proof_show(view - 1, 1);
+	}
+	return rig.r->start.rank;
+}
+
+static void
+leader_decides_on_late_proofs(void)
+{
+	CU_ASSERT_EQUAL(late_proofs_show(8), 8);
+	CU_ASSERT_EQUAL(late_proofs_show(10), 8);
+	rig.r->peers[neobft_leader(rig.r)].rank = 10;
+	proof_show(9, 1);
+	CU_ASSERT_EQUAL(rig.r->start.rank, 10);
+	/* As the leader it takes a proof that a quorum could bypass, but not after its offer. */
+	for (uint32_t offered = 0; offered < 2; offered++) {
+		late_proofs_show(11);
+		peers_say(NEOBFT_WISH, 12, NULL);
+		if (!offered)
+			peers_say(NEOBFT_VIEW_CHANGE, 12, &(struct leaving){.rank = 8, .seen = 1});
+		rig.r->offered.present = offered;
+		proof_show(11, 1);
+		CU_ASSERT_EQUAL(rig.r->start.rank, offered ? 8 : 12);
+	}
+}
+
+static void
+choosing_leader_awaits_the_slow(void)
+{
+	late_proofs_show(11);
+	peers_say(NEOBFT_WISH, 12, NULL);
+	rig.r->sources[0].life = 1;
+	rig.r->peers[3].lagged_ns = 1; /* by a replayed early STATUS */
+	peers_say(NEOBFT_VIEW_CHANGE, 12, &(struct leaving){.rank = 8, .seen = 1});
+	CU_ASSERT_FALSE(rig.r->offered.present);
+}
+
+static void
+one_checkpoint_forgives_no_proofs(void)
+{
+	late_proofs_show(10);
+	proof_show(10, 1);
+	rig.r->stable = 2; /* a liar's PROBE */
+	neobft_view_tick(rig.r, &rig.out);
+	CU_ASSERT(rig.r->active && neobft_leader_chooses_rank(rig.r));
+}
+
+static void
+hoarded_proofs_count_as_late(void)
+{
+	late_proofs_show(1);
+	peers_say(NEOBFT_WISH, 20, NULL);
+	proof_show(20, 7);
+	peers_say(NEOBFT_WISH, 21, NULL);
+	peers_say(NEOBFT_VIEW_CHANGE, 21, &(struct leaving){.rank = 1, .seen = 1});
+	state_move(1);
+	for (uint64_t view = 22; view < 34; view++) {
+		rig.records_count = 0;
+		peers_say(NEOBFT_WISH, view, NULL);
+		proof_show(view - 21, 1);
+	}
+	CU_ASSERT(neobft_leader_chooses_rank(rig.r));
+}
+
+static void
+decoy_hides_no_rank(void)
+{
+	late_proofs_show(11);
+	peers_say(NEOBFT_WISH, 12, NULL);
+	proof_show(11, 7); /* nobody serves this state */
+	rig.r->peers[3].stand = (struct stand){
+	    .view = 12, .present = true, .bound = 1, .leaving = {.rank = 10, .seen = 1}};
+	rig.records_count = 0;
+	for (uint32_t i = 0; i < 64; i++) {
+		rig.r->change_ns -= rig.r->me.config.view_timeout_ns;
+		peers_say(NEOBFT_VIEW_CHANGE, 12, &(struct leaving){.rank = 8, .seen = 1});
+		if (rig.r->fetching.seq == 1)
+			state_move(1);
+		proof_show(9, 1);
+	}
+	CU_ASSERT_EQUAL(rig.r->start.rank, 10);
+}
+
+/* The only replica with that rank is needed for any quorum, so no leader can make an offer. */
+static void
+needed_transfer_outlasts_views(void)
+{
+	late_proofs_show(11);
+	peers_say(NEOBFT_WISH, 12, NULL);
+	proof_show(11, 7);
+	CU_ASSERT(fetches(7));
+	peers_say(NEOBFT_WISH, 13, NULL);
+	CU_ASSERT_EQUAL(rig.r->fetching.seq, 7);
+}
+
 static const struct unit_story stories[] = {
+    {"a needed transfer outlasts views", needed_transfer_outlasts_views},
+    {"decoy hides no rank", decoy_hides_no_rank},
+    {"hoarded proofs count as late", hoarded_proofs_count_as_late},
+    {"one checkpoint forgives no proofs", one_checkpoint_forgives_no_proofs},
+    {"choosing leader awaits the slow", choosing_leader_awaits_the_slow},
+    {"the leader decides on late proofs", leader_decides_on_late_proofs},
+    {"a restart votes for the beginning", restart_votes_for_the_beginning},
     {"one number does not avert the pause", one_number_does_not_avert_the_pause},
+    {"failing views call for the pause", failing_views_call_for_the_pause},
     {"a cut below a built beginning is checked", cut_below_a_built_beginning_is_checked},
     {"a cut below a beginning is unchecked", cut_below_a_beginning_is_unchecked},
     {"a bypassed snapshot hides no checkpoint", bypassed_snapshot_hides_no_checkpoint},

@@ -208,11 +208,24 @@ tardy_note(struct mysticeti *r, uint64_t round)
 	}
 }
 
+/*
+ * A batch may travel for over DAG_DEPTH rounds of empty blocks, and be left out each time. So all
+ * propose their overdue request in the same rounds, which then have no quorum without one.
+ */
+static void
+overdue_free(struct mysticeti *r)
+{
+	if (r->own.next % DAG_DEPTH == 0 &&
+	    requests_waited_ns(&r->requests) > 2 * r->me.config.view_timeout_ns)
+		pool_unorder(&r->requests.pool, r->requests.pool.first - 1);
+}
+
 void
 mysticeti_propose(struct mysticeti *r, struct outbox *out)
 {
 	uint16_t self = r->me.config.self;
 	uint32_t size;
+	overdue_free(r);
 	uint32_t count = requests_measure(&r->requests, &size);
 	check(r->own.next > r->own.round);
 	r->own.round = r->own.next;

@@ -147,6 +147,8 @@ struct told {
 	uint64_t asked_timestamp;
 	uint64_t wanted; /* seq that a LOCAL-COMMIT is due of, once it is certified; 0: none */
 	uint64_t wanted_timestamp;
+	uint64_t replaced;	   /* a timestamp that a fetched state must have executed, ... */
+	uint64_t replaced_view;	   /* ... if this view's primary is correct */
 	uint64_t executed_ns;	   /* when the last request was executed here */
 	uint64_t large_relayed_ns; /* when a large message of it was last relayed */
 	uint32_t relayed_tick;	   /* low bits of the tick of its last RELAY */

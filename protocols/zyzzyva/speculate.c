@@ -109,6 +109,12 @@ results(struct zyzzyva *r, const struct executed *e, struct outbox *out)
 	for (uint32_t i = 0; i < e->results_count; i++) {
 		const struct result *result = &e->results[i];
 		requests_on_result(&r->requests, result);
+		const struct told *t = &r->told[result->client];
+		/* Or a censor could restart the timer with each checkpoint. */
+		if (t->replaced == result->timestamp && t->replaced_view == r->me.view &&
+		    (e->seq == 0 ? (result->flags & RESULT_NEW) != 0
+				 : (result->flags & (RESULT_STALE | RESULT_DUPLICATE)) == 0))
+			betrayal_found(r, NULL, out);
 		if (result->flags & (RESULT_STALE | RESULT_NEW))
 			continue;
 		bool again = e->seq == 0 || (result->flags & RESULT_DUPLICATE) != 0;
@@ -183,6 +189,9 @@ speculate_on_request(struct zyzzyva *r, const struct message *m, struct outbox *
 {
 	const struct message_header *h = m->header;
 	const struct told *t = &r->told[h->sender];
+	/* The reply cache takes a superseded system request for a new one. */
+	if ((h->view & REQUEST_SYSTEM) != 0 && t->replaced == h->seq)
+		r->told[h->sender].replaced = 0;
 	if (t->timestamp == h->seq && t->seq > r->stable)
 		doubt_begin(r, t->seq, out);
 	requests_take(&r->requests, m, replica_orderer(r), out);
@@ -250,6 +259,14 @@ void
 speculate_replace(struct zyzzyva *r, uint64_t seq)
 {
 	check(seq >= r->stable);
+	bool ends = r->active && r->fetch_proof.signatures[0].view == r->me.view &&
+		    !history_is(r, seq, r->fetch_proof.head.pair.history32);
+	for (uint32_t i = 0; ends && i < r->me.config.slots_count; i++) {
+		if (r->told[i].seq <= r->stable || r->told[i].timestamp == 0)
+			continue;
+		r->told[i].replaced = r->told[i].timestamp;
+		r->told[i].replaced_view = r->me.view;
+	}
 	requests_forget(r, r->stable, r->delivered > r->top ? r->delivered : r->top);
 	told_forget(r, r->stable, seq);
 }

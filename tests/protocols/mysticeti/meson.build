@@ -13,3 +13,5 @@ protocol_mutants += {
   'spread_mysticeti': files('unit_spread_mysticeti.c'),
 }
 attacked_modes += ['mysticeti']
+test('mysticeti_late_batches', sim_here, args: ['--replay', files('late_batches.schedule')],
+  suite: ['sim', 'simulated'], timeout: 300, env: untouched)

@@ -565,7 +565,32 @@ unscreened_rival_is_not_kept(void)
 	close_replica();
 }
 
+/* The primary orders client 2 here alone, and each checkpoint takes that back. */
+static void
+censor_by_checkpoints_is_hated(void)
+{
+	open_story();
+	for (uint64_t seq = INTERVAL; seq < LENGTH_MAX; seq += INTERVAL) {
+		forget_sent();
+		CU_ASSERT_EQUAL(request_comes(2, 1), STEPPED);
+		wait_ns(10ull * TICK_NS);
+		forget_sent();
+		grow(0, a32, 1, seq - INTERVAL + 1, seq - 1);
+		struct order o = {
+		    .seq = seq, .before32 = a32[seq - 1], .client = 2, .timestamp = 1};
+		CU_ASSERT_EQUAL(order_comes(&o, b32[seq]), STEPPED);
+		imagine(a32, 1, 0, seq);
+		stable_write(seq, a32[seq]);
+		CU_ASSERT_EQUAL(arrive(), STEPPED);
+		CU_ASSERT_EQUAL(rig.transferred, seq);
+		rig.done_count--; /* the fetched state lacks it */
+	}
+	CU_ASSERT(figure("hates") > 0);
+	close_replica();
+}
+
 static const struct unit_story stories[] = {
+    {"a censor that forks at checkpoints is hated", censor_by_checkpoints_is_hated},
     {"a fork is not stated where the former history was", fork_is_not_stated},
     {"a fork is not covered by what it leaves", fork_is_not_covered},
     {"what a fetched state leads to is not stated either", fetched_is_not_stated},

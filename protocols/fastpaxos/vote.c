@@ -63,6 +63,10 @@ leader_vote(struct vr *r, const struct message *m, uint64_t seq, struct outbox *
 		seq = f->next = f->own_last + 1;
 		f->stream = (struct fastpaxos_stream){f->life, seq - m->header->seq};
 	}
+	/* A duplicate has taken a slot. Whoever joins later would never vote, and so never collide.
+	 */
+	if (seq > f->stream.base + f->highest)
+		f->stream.base = seq - f->highest;
 	if (!fastpaxos_fits(r, seq)) {
 		f->stream.base--;
 		return;

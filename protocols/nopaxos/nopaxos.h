@@ -42,6 +42,7 @@ struct nopaxos {
 	uint64_t gap_ns;      /* the next slot is missing since then; 0: it is not */
 	uint64_t repeat_ns;   /* the least time until an unfinished range is asked for again */
 	uint64_t pause_ns;    /* when the leader next pauses its sequencer; 0: the log has room */
+	bool lags;	      /* since the last no-op, a request has come too late */
 	bool gap_asked;	      /* others have been asked for it */
 	uint64_t *taken;      /* no-ops of the view whose log is on its way */
 	uint64_t noops_first; /* the first and last slot that `taken` covers */

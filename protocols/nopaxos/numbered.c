@@ -12,6 +12,7 @@ enum {
 	PAUSE_TICKS = 2,    /* the length of a pause, which is renewed at each tick */
 	PATIENCE_HOLDS = 4, /* the least wait for a missing request, in SEQUENCED_HOLD_PARTs */
 	PATIENCE_PART = 4,  /* the longest, as a part of the view timeout */
+	LAG_TIMEOUTS = 5,   /* configured ones that it may reach as that timeout backs off */
 };
 
 /* ---- stamps --------------------------------------------------------------------------- */
@@ -53,19 +54,31 @@ bad_tell(const struct vr *r, const struct event *event, struct outbox *out)
 	}
 }
 
+/* A lost request holds up all others, so each long wait in vain needs new evidence of a lag. */
+static uint64_t
+patience_max_ns(const struct vr *r)
+{
+	uint64_t timeout_ns = r->me.config.view_timeout_ns;
+	if (!nopaxos_of(r)->lags)
+		return timeout_ns / PATIENCE_PART;
+	return min_u64(
+	    backoff_timeout_ns(&r->backoff, &r->me) / PATIENCE_PART, LAG_TIMEOUTS * timeout_ns);
+}
+
 /* A request comes whose slot the leader has given up: it takes longer here than he waits. */
 static void
 patience_learn(struct vr *r, uint64_t seq)
 {
 	struct nopaxos *n = nopaxos_of(r);
-	uint64_t most_ns = r->me.config.view_timeout_ns / PATIENCE_PART;
 	uint64_t least_ns = r->tick_ns / SEQUENCED_HOLD_PART * PATIENCE_HOLDS + 1;
 	uint32_t size;
-	if (!r->active || !vr_leads(r) || seq > r->log.last ||
-	    log_read(&r->log, seq, &size) == NULL || size > 0)
+	if (!r->active || !vr_leads(r) || seq > r->log.last)
 		return;
-	n->patience_ns = 2 * (n->patience_ns > least_ns ? n->patience_ns : least_ns);
-	n->patience_ns = n->patience_ns < most_ns ? n->patience_ns : most_ns;
+	/* The no-ops of retries may have pushed its slot out of the log. */
+	if (log_read(&r->log, seq, &size) != NULL ? size > 0 : seq > n->noop_last)
+		return;
+	n->lags = true;
+	n->patience_ns = min_u64(2 * max_u64(n->patience_ns, least_ns), patience_max_ns(r));
 }
 
 static void
@@ -186,7 +199,7 @@ nopaxos_gap_ns(const struct vr *r)
 	    r->apply.moving || !vr_log_fits(r, r->log.last + 1))
 		return TIME_NEVER;
 	uint64_t least_ns = PATIENCE_HOLDS * hold_ns + 2 * r->me.config.round_trip_ns;
-	uint64_t asked_ns = n->patience_ns > least_ns ? n->patience_ns : least_ns;
+	uint64_t asked_ns = max_u64(min_u64(n->patience_ns, patience_max_ns(r)), least_ns);
 	return n->gap_ns + (n->gap_asked ? asked_ns : hold_ns);
 }
 
@@ -201,6 +214,7 @@ noops_write(struct vr *r, struct outbox *out)
 	struct nopaxos *n = nopaxos_of(r);
 	uint64_t first = r->log.last + 1;
 	uint64_t seq = first;
+	n->lags = false;
 	for (uint32_t i = 0;
 	     i < NOOPS_PER_STEP && seq <= r->heard && vr_log_fits(r, seq) && !vr_log_waits(r, seq);
 	     i++, seq++) {

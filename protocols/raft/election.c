@@ -6,6 +6,7 @@ enum {
 	LATENCIES_PER_TIMEOUT = 4, /* measured commit latencies that a timeout may grow by */
 	JITTER_PART = 2,	   /* of the timeout: the range of its random part */
 	STALL_PART = 4,		   /* of the timeout: the most that an own stall counts for */
+	PRE_VOTE_TIMEOUTS = 16,	   /* the longest that a pre-vote counts */
 };
 
 static void campaign(struct raft *r, enum raft_role role, struct outbox *out);
@@ -116,6 +117,11 @@ raft_election_deadline(const struct raft *r)
 void
 raft_on_election_timeout(struct raft *r, struct outbox *out)
 {
+	/* It keeps its pre-votes, which may come further apart than this. Ticks ask again. */
+	if (r->role == RAFT_PRE_CANDIDATE) {
+		raft_election_timer_reset(r);
+		return;
+	}
 	if (r->role == RAFT_LEADER)
 		outbox_note(out, "steps down in term %lu: no majority answers", r->me.view, 0, 0);
 	become_follower(r);
@@ -154,6 +160,10 @@ raft_election_tick(struct raft *r, struct outbox *out)
 	if (late_ns > r->timeout_ns / STALL_PART)
 		r->heard_ns =
 		    min_u64(r->heard_ns + late_ns - r->timeout_ns / STALL_PART, r->me.now_ns);
+	/* Unrelated outages must not add up to a majority. */
+	if (r->role == RAFT_PRE_CANDIDATE &&
+	    r->tick % ((uint64_t)PRE_VOTE_TIMEOUTS * RAFT_TICKS_PER_TIMEOUT) == 0)
+		r->supporters = raft_self(r);
 	if (r->tick % RAFT_RESEND_TICKS != 0)
 		return;
 	/* A deaf leader cannot learn that the disks are fast again, so its check-quorum is late. */

@@ -99,6 +99,9 @@ sequenced_on_executed(struct vr *r, const struct executed *e, struct outbox *out
 		return;
 	check(e->seq > r->apply.executed);
 	s->bundles_done++;
+	/* No-ops do not show that the timeout suffices for requests. */
+	if (s->results == 0 && e->results_count == 0)
+		r->credited = max_u64(r->credited, e->seq);
 	s->results = 0;
 	r->apply.executed = e->seq;
 	vr_order_on_progress(r);

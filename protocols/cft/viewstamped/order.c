@@ -81,9 +81,10 @@ vr_order_follows(struct vr *r, const struct message_header *h, struct outbox *ou
 	if (h->view > r->me.view || (h->view == r->me.view && !r->active && !r->take.active))
 		vr_view_ask(r, h->view, h->sender, out);
 	bool backup = r->active && !vr_leads(r);
-	/* A deposed primary without requests runs no timer, and would hold up its siblings. */
-	if (backup && h->view < r->me.view && r->me.config.instances_count > 1)
+	/* A deposed primary runs no timer, and its successor may be dead. */
+	if (backup && h->view < r->me.view)
 		vr_view_ask(r, r->me.view, h->sender, out);
+	r->led |= backup && h->view == r->me.view;
 	return backup && h->view == r->me.view;
 }
 

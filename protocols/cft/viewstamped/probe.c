@@ -110,11 +110,15 @@ static void
 complaints_tick(struct vr *r, struct outbox *out)
 {
 	bool helps = RULE(VR_WAITS_ALONE) ? RULE(VR_OTHERS_UNHEARD) : false;
-	if (r->me.now_ns - r->complaints.last_ns > r->me.config.view_timeout_ns / 2 || !r->active ||
-	    vr_leads(r) || r->wanted > r->me.view || !helps)
+	bool refuted = r->me.now_ns - r->complaints.last_ns > r->me.config.view_timeout_ns / 2 &&
+		       r->vitals.peers[vr_primary(r)].fit_ns > r->complaints.last_ns;
+	if (refuted || !r->active || vr_leads(r) || r->wanted > r->me.view || !helps)
 		r->complaints.last_ns = 0;
 	uint64_t since_ns = max_u64(r->complaints.first_ns, r->vitals.peers[vr_primary(r)].fit_ns);
-	if (r->complaints.last_ns != 0 && r->me.now_ns - since_ns > r->me.config.view_timeout_ns)
+	/* As for a request, a primary that is only slow gets the doubled timeout. */
+	uint64_t most_ns = since_ns + backoff_timeout_ns(&r->backoff, &r->me);
+	if (r->complaints.last_ns != 0 && r->me.now_ns - since_ns > r->me.config.view_timeout_ns &&
+	    r->me.now_ns > min_u64(most_ns, vr_probe_alive_ns(r)))
 		vr_view_want(r, out);
 }
 
@@ -128,8 +132,19 @@ vr_probe_tick(struct vr *r, struct outbox *out)
 	}
 	if (source_is_gone(r))
 		vr_view_give_up(r, out);
+	/* An idle cluster needs a primary, too, or laggards stay behind. */
+	if (r->tick % ((uint64_t)VR_CALM_TIMEOUTS * VR_TICKS_PER_TIMEOUT) == 0) {
+		if (!r->led)
+			vr_probe_on_complaint(r);
+		r->led = false;
+	}
 	complaints_tick(r, out);
-	bool doubts = r->backoff.doublings > 0 || r->complaints.last_ns != 0;
+	/* No commit may come to end a wish that only the primary's silence has caused. */
+	bool suspects = r->wanted > r->me.view && vr_view_is_idle_backup(r);
+	uint64_t fit_ns = r->vitals.peers[vr_primary(r)].fit_ns;
+	if (suspects && fit_ns != 0 && r->me.now_ns - fit_ns < r->me.config.view_timeout_ns / 2)
+		r->wanted = 0;
+	bool doubts = r->backoff.doublings > 0 || r->complaints.last_ns != 0 || suspects;
 	bool slow = vitals_disk_is_slow(&r->vitals);
 	/* Both can last for as long as the cluster is idle, and then no write can be late. */
 	bool idle = r->active && r->complaints.last_ns == 0 && r->requests.pool.count == 0 &&

@@ -138,6 +138,7 @@ struct vr {
 	uint64_t tick_ns;
 
 	bool active;	      /* the paper's status "normal" */
+	bool led;	      /* the primary was heard in this period of VR_CALM_TIMEOUTS */
 	bool lost;	      /* its status "recovering" */
 	uint64_t normal_view; /* the latest whose starting log this replica has taken whole */
 	uint64_t decided;     /* the highest that any replica has told of */
@@ -395,6 +396,7 @@ uint64_t vr_view_deadline(const struct vr *r);
 void vr_view_on_timer(struct vr *r, struct outbox *out);
 /* Does any other replica want to leave this view? */
 bool vr_view_is_doubted(const struct vr *r);
+bool vr_view_is_idle_backup(const struct vr *r);
 void vr_view_on_frontier(struct vr *r, uint64_t frontier);
 /* The primary's log reaches `last`. If nothing was waiting, the view's timer starts now. */
 void vr_view_on_heard(struct vr *r, uint64_t last);

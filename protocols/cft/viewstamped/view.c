@@ -87,6 +87,12 @@ slots_wait(const struct vr *r)
 	       r->frontier > r->log.committed;
 }
 
+bool
+vr_view_is_idle_backup(const struct vr *r)
+{
+	return r->active && !vr_leads(r) && r->requests.pool.count == 0 && !slots_wait(r);
+}
+
 void
 vr_view_on_frontier(struct vr *r, uint64_t frontier)
 {
@@ -188,10 +194,14 @@ view_wanted(const struct vr *r)
 {
 	uint32_t n = r->me.config.replicas_count;
 	uint64_t wanted[BFT_REPLICAS_MAX];
+	uint64_t fit_ns = vr_view_is_idle_backup(r) ? r->vitals.peers[vr_primary(r)].fit_ns : 0;
 	check(n > 0 && n <= BFT_REPLICAS_MAX);
 	for (uint32_t i = 0; i < n; i++) {
 		const struct peer *p = &r->peers[i];
 		bool fresh = r->me.now_ns - p->wanted_ns <= backoff_timeout_ns(&r->backoff, &r->me);
+		/* Links may deliver in turn, so nothing expires while this replica waits, too. */
+		fresh |= r->wanted > r->me.view && p->wanted_ns > r->requests.head_ns &&
+			 p->wanted_ns > max_u64(fit_ns, max_u64(r->progress_ns, r->change_ns));
 		wanted[i] = i == r->me.config.self ? r->wanted : fresh ? p->wanted : 0;
 	}
 	return progress_reached(&r->me, wanted, r->me.quorum, r->me.view);

@@ -7,7 +7,7 @@ The fields of a case in cases.toml:
     file, fixed  the expression that fixes the fault
     faulty       what replaces it when a program of this directory runs with OSKR_UNFIXED=CASE
     failure      part of the message with which the run must then fail
-    views        instead: only then does it reach this view, where protocols/bft/churn.h rescues it
+    views        instead: only then does it reach this view, as when bft/churn.h rescues it
     also         another case, whose fix would hide the fault and is undone too
     run, seed    the simulator's options
     faults       its schedule, if the seed is not to draw one; a long one is in schedules/

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * The ending that looks for starvation. Most repairs run when a cluster pauses or a timer expires,
- * and other clients' load can prevent both. See search_moves.h.
+ * and other clients' load can prevent both. Or a cluster relies on that load to keep going, and
+ * starves a client that asks alone. See search_moves.h.
  */
 #include "search_moves.h"
 
@@ -43,6 +44,16 @@ replica_hinder(struct drawer *d, replica_set replica)
 		link_add(d, kind, replica, d->replicas, amount);
 	else
 		link_add(d, kind, d->all, replica, amount);
+}
+
+/* Replicas are heard in turn, so words that expire may never add up to a quorum. */
+static void
+bursts_stagger(struct drawer *d)
+{
+	uint64_t period_ns = (1 + below(d, 10)) * d->timeout_ns / 2;
+	link_add(d, FAULT_BURSTS, d->replicas, d->replicas, period_ns);
+	for (replica_set left = d->replicas; left != 0; left &= left - 1)
+		link_add(d, FAULT_SLOW, left & -left, d->replicas, below(d, 3) * period_ns / 3);
 }
 
 /* What a replica does only once for a request, such as relaying it, is in vain. */
@@ -87,20 +98,48 @@ liars_draw(struct drawer *d, replica_set client)
 		search_reticence_draw(d);
 }
 
+/* Only faulty clients ask beside this one, and replicas that die are last heard only by some. */
+static void
+solitude_add(struct drawer *d, replica_set client, replica_set replica, replica_set dead)
+{
+	replica_set faulty = d->clients_lie ? replica_bit(set_last(d->clients)) & ~client : 0;
+	link_add(d, FAULT_ONE_WAY, d->clients & ~client & ~faulty, d->all, 0);
+	link_add(d, FAULT_ONE_WAY, client, d->replicas & ~replica, 0);
+	if (!d->model->byzantine && chance(d, 50))
+		link_add(d, FAULT_ONE_WAY, d->replicas & ~replica, client, 0);
+	if (faulty != 0)
+		link_add(
+		    d, FAULT_PARTIAL_VECTOR, faulty, d->replicas & ~replica, FAULT_VECTORS_ONLY);
+	step_now(d, 1);
+	if (chance(d, 40))
+		link_add(d, FAULT_ONE_WAY, d->replicas, replica, 0);
+	else if (dead != 0)
+		link_add(d, FAULT_ONE_WAY, dead, chance(d, 50) ? replica : d->all & ~replica, 0);
+	if (chance(d, 70))
+		link_add(d, FAULT_CORRUPT, client, replica, PICK(&d->random, 500, 1000));
+	add(d, (struct fault){.kind = FAULT_LOAD, .amount = 8ULL * d->sim->options.clients});
+	step_now(d, STEPS_COUNT);
+	d->step.lag_ns = below(d, 16 * d->timeout_ns);
+	if (dead != 0)
+		lasting_add(d, (struct fault){.kind = FAULT_CRASH, .from = dead});
+}
+
 void
 search_fairness_ending(struct drawer *d, bool liars_go_on)
 {
 	replica_set replica = one_of(d, d->replicas & ~d->liars);
 	replica_set client = one_of(d, d->clients);
 	replica_set dead = liars_go_on ? 0 : d->liars | twins_of(d);
-	if (d->liars == 0 && chance(d, 30))
-		dead = one_of(d, d->replicas & ~replica);
+	bool alone = chance(d, 35);
+	bool crashes = d->liars == 0 && chance(d, alone ? 70 : 30);
+	for (uint32_t i = 0; crashes && i < d->model->faults; i++)
+		dead |= one_of(d, d->replicas & ~replica);
 	search_earlier_faults_end(d);
 	if (liars_go_on && d->liars != 0 && !d->model->rotates && chance(d, 70))
 		link_add(d, FAULT_LEADER, d->liars, d->liars | twins_of(d), 0);
 	/* A client that has missed replies must be able to ask for them again. */
 	step_now(d, STEPS_COUNT);
-	if (dead != 0)
+	if (dead != 0 && !alone)
 		lasting_add(d, (struct fault){.kind = FAULT_CRASH, .from = dead});
 	/* On a faster network, a timeout at full load would cost too many events. */
 	link_add(
@@ -109,16 +148,22 @@ search_fairness_ending(struct drawer *d, bool liars_go_on)
 	step_now(d, STEPS_COUNT);
 	if (liars_go_on && d->liars != 0)
 		liars_draw(d, client);
-	if (d->clients_lie && chance(d, 70))
+	if (d->clients_lie && !alone && chance(d, 70))
 		link_add(d, FAULT_PARTIAL_VECTOR, replica_bit(set_last(d->clients)),
 		    some_of(d, d->replicas), FAULT_VECTORS_ONLY);
-	if (chance(d, liars_go_on ? 40 : 80))
+	if (alone)
+		solitude_add(d, client, replica, dead);
+	else if (chance(d, liars_go_on ? 40 : 80))
 		client_hinder(d, client, replica);
-	for (uint32_t left = PICK(&d->random, 0, 0, 1, 1, 3); left > 0; left--)
+	uint32_t hindrances = PICK(&d->random, 0, 0, 1, 1, 3);
+	if (hindrances == 0 && !d->model->byzantine && chance(d, 30))
+		bursts_stagger(d);
+	for (; hindrances > 0; hindrances--)
 		replica_hinder(d, chance(d, 70) ? replica : one_of(d, d->replicas));
 	if (chance(d, 50))
 		mishap_add(d, client, replica);
 	add(d, (struct fault){.kind = FAULT_FULL_LOAD,
+		   .type = alone,
 		   .from = replica,
 		   .to = client,
 		   .amount = 1 + below(d, ANSWERS_MAX)});

@@ -252,9 +252,9 @@ search_batches_ending(struct drawer *d)
 {
 	step_now(d, 1);
 	add(d, (struct fault){.kind = FAULT_SLOW_BATCHES,
-		   .from = d->replicas,
+		   .from = d->replicas | (chance(d, 50) ? d->sequencers : 0),
 		   .to = d->replicas,
-		   .amount = PICK(&d->random, 3, 5, 5, 9) * d->timeout_ns / 2});
+		   .amount = PICK(&d->random, 1, 3, 5, 5, 9) * d->timeout_ns / 2});
 }
 
 /* Clocks are compared only to within a round trip, so this one goes wrong in a calm network. */

@@ -559,6 +559,10 @@ latency_judge(struct sim *sim)
 	    sim->service.impaired != 0 || play.reached != 0 || sim->options.data != NULL ||
 	    sim->options.clients > 4 || swarm_is_strained(sim->config->preset, sim->config->seed))
 		return;
+	/* Segments that find no reassembly buffer are lost, and that does take a timer. */
+	if (sim->plan.protocol.request_size_max > sim->plan.envelope_size &&
+	    sim->plan.assemblies_count < 2 * sim->options.clients * sim->replicas_count)
+		return;
 	elapse(sim, CALM_TIMEOUTS * sim->options.view_timeout_ns);
 	for (uint32_t i = 0; i < SPEED_ROUNDS; i++) {
 		uint64_t begun_ns = sim->now_ns;
@@ -613,6 +617,11 @@ each_client_await(struct sim *sim, uint32_t more)
 	for (uint32_t i = 0; i < sim->options.clients; i++)
 		first[i] = sim->oracle.slots[i].count;
 	for (uint32_t i = 0; i < sim->options.clients; i++) {
+		const struct fault *load = play.full_load;
+		/* With a type, only the client nodes in `to` can reach the cluster. */
+		if (load != NULL && load->type != 0 &&
+		    !set_has(load->to, sim->replicas_count + sim->slot_clients[i]))
+			continue;
 		uint32_t from = more > 0 ? first[i] : sim->oracle.slots[i].count;
 		for (uint32_t operation = from; operation <= from + more; operation++) {
 			uint64_t end_ns =

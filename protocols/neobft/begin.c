@@ -154,6 +154,7 @@ is_bypassed(const struct neobft *r, uint64_t rank)
 	uint32_t count = 0;
 	/* After the highest proof, which may be a decoy, each replica's rank has a turn. */
 	uint64_t n = r->me.config.replicas_count;
+	check(n > 0);
 	uint64_t turn_ns = neobft_timeout_ns(r) / ATTEMPT_PART / n + 1;
 	uint64_t turn = (r->me.now_ns - r->change_ns) / turn_ns;
 	bool tries = neobft_leader_chooses_rank(r) && neobft_leader(r) == r->me.config.self &&

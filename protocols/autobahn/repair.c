@@ -37,6 +37,13 @@ status_send(struct autobahn *r, struct outbox *out)
 }
 
 void
+autobahn_status_hasten(struct autobahn *r)
+{
+	r->tick += -r->tick % STATUS_TICKS;
+	r->tick_ns = 0;
+}
+
+void
 autobahn_tick(struct autobahn *r, struct outbox *out)
 {
 	const struct protocol_config *config = &r->me.config;

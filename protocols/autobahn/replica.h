@@ -264,6 +264,7 @@ void autobahn_value_send(const struct autobahn *r, uint8_t type, const struct va
     replica_set to, struct outbox *out);
 
 /* repair.c */
+void autobahn_status_hasten(struct autobahn *r);
 void autobahn_tick(struct autobahn *r, struct outbox *out);
 void autobahn_on_status(struct autobahn *r, const struct message *m, struct outbox *out);
 void autobahn_fetch(struct autobahn *r, struct outbox *out);

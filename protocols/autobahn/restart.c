@@ -45,7 +45,7 @@ autobahn_recover(struct autobahn *r, struct outbox *out)
 	if (out->progress != NULL && out->progress(out->keeper).durable == 0)
 		return;
 	r->recovering = false;
-	r->tick = r->tick_ns = 0;
+	autobahn_status_hasten(r);
 	autobahn_status_keep(r, true, out);
 	outbox_recovered(out, r->me.config.instance, "has recovered: votes again beyond slot %lu",
 	    r->committed, 0, 0);

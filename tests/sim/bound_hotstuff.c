@@ -9,7 +9,8 @@
 #include "protocols/bft/chain/replica.h"
 
 /* Views that outlast restarts: of the last vote, the last before memory was lost, the last lock. */
-enum mark { MARK_VOTED, MARK_FORMER, MARK_LOCKED };
+enum mark { MARK_VOTED, MARK_FORMER, MARK_LOCKED, MARK_RECENT };
+enum { RECENT_VOTES = 16 }; /* from MARK_RECENT on: the view and height of each, in this life */
 
 static uint64_t *
 mark_of(struct oracle *o, uint16_t instance, uint16_t replica, enum mark mark)
@@ -254,6 +255,47 @@ abstention_judge(struct sim_node *node, const struct chain *r)
 		      view, node->sim->options.view_timeout_ns});
 }
 
+static bool
+view_has_block(const struct chain *r, uint64_t view)
+{
+	for (uint32_t i = 0; i < r->tree.places_count; i++) {
+		if (r->tree.blocks[i].used && r->tree.blocks[i].view == view)
+			return true;
+	}
+	return false;
+}
+
+static uint64_t *
+recent_of(struct sim_node *node, const struct chain *r, uint64_t index)
+{
+	return mark_of(&node->sim->oracle, r->me.config.instance, node->index, MARK_RECENT + index);
+}
+
+/* A young QC counts without its block. If the voters had dropped that, nobody could extend it. */
+static void
+retention_judge(struct sim_node *node, const struct chain *r, bool opened)
+{
+	const struct block *b = tree_find(&r->tree, r->voted32);
+	for (uint64_t i = 0; opened && i < RECENT_VOTES; i++)
+		*recent_of(node, r, 2 * i) = 0;
+	if (r->high.head.view + 1 == r->view && r->given_up < r->view)
+		return;
+	if (b != NULL) {
+		uint64_t i = b->view / chain_tenure(&r->me.config) % RECENT_VOTES;
+		*recent_of(node, r, 2 * i) = b->view;
+		*recent_of(node, r, 2 * i + 1) = b->height;
+	}
+	for (uint64_t i = 0; r->tree.full_free == 0 && i < RECENT_VOTES; i++) {
+		const struct qc_head vote = {.view = *recent_of(node, r, 2 * i)};
+		if (vote.view > r->high.head.view && !qc_is_old(r, &vote, r->tc.head.view) &&
+		    *recent_of(node, r, 2 * i + 1) > r->committed && !view_has_block(r, vote.view))
+			sim_fail(node->sim,
+			    "liveness: replica %u drops in view %" PRIu64
+			    " the block that it voted for in view %" PRIu64,
+			    node->index, r->view, vote.view);
+	}
+}
+
 static void
 lemmas_judge(struct sim_node *node, const struct chain *r)
 {
@@ -323,8 +365,10 @@ state_hotstuff(struct sim_node *node, uint16_t instance, bool opened)
 	gauges_report(r);
 	if (node->sim->config->search && !opened)
 		lemmas_judge(node, r);
-	if (node->sim->config->search)
+	if (node->sim->config->search) {
+		retention_judge(node, r, opened);
 		dead_writer_excuse(node, r);
+	}
 	if (!node->wrote || opened || has_lanes(r))
 		return;
 	struct protocol_config large = node->sim->plan.protocol;

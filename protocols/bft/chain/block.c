@@ -246,6 +246,16 @@ branch_mark(struct tree *t, struct block *end, uint64_t stable)
 		b->marked = true;
 }
 
+static bool
+descends_from(const struct tree *t, const struct block *b, const uint8_t *digest32)
+{
+	for (; b != NULL && !b->committed; b = tree_parent(t, b)) {
+		if (digest_equal(b->parent.digest32, digest32))
+			return true;
+	}
+	return false;
+}
+
 static void
 branches_mark(struct tree *t, const struct tree_keep *keep)
 {
@@ -253,6 +263,15 @@ branches_mark(struct tree *t, const struct tree_keep *keep)
 		t->blocks[i].marked = t->blocks[i].committed && t->blocks[i].height > keep->stable;
 	for (uint32_t i = 0; i < keep->branches_count; i++)
 		branch_mark(t, tree_find(t, keep->branches[i].digest32), keep->stable);
+	for (uint32_t i = 0; keep->recent != 0 && i < t->places_count; i++) {
+		if (t->blocks[i].used && t->blocks[i].view >= keep->recent)
+			branch_mark(t, &t->blocks[i], keep->stable);
+	}
+	for (uint32_t i = 0; keep->fetched32 != NULL && i < t->places_count; i++) {
+		struct block *b = &t->blocks[i];
+		if (b->used && !b->marked)
+			b->marked = descends_from(t, b, keep->fetched32);
+	}
 }
 
 static void

@@ -349,7 +349,7 @@ chain_is_whole(struct chain *r, const struct block *b, struct outbox *out)
 
 /*
  * Of the tree's 4K places for batches, K are for what is committed and not yet stable. The rest
- * must hold four branches: those of the highest QC, the lock, the last vote and the deciding QC.
+ * must hold four branches: those of the highest QC, the lock, the last vote and a fetched block.
  */
 bool
 chain_takes_batch(const struct chain *r, const struct qc_head *parent, uint64_t committed)
@@ -499,7 +499,12 @@ keep_of(const struct chain *r, struct qc_head branches[CHAIN_BRANCHES])
 	memcpy(branches[5].digest32, r->candidate32, sizeof(r->candidate32));
 	memcpy(branches[6].digest32, r->voted32, sizeof(r->voted32));
 	uint64_t stable = RULE(ENGINE_EXECUTED_EVICTED) ? stable_height(r) : r->executed;
-	return (struct tree_keep){stable, branches, CHAIN_BRANCHES};
+	/* The journal does not tell whether room_force() has evicted a stable block. */
+	for (uint32_t i = 2; r->nonce == 0 && i <= 3; i++) {
+		if (branches[i].height <= stable)
+			branches[i] = r->high.head;
+	}
+	return (struct tree_keep){stable, branches, CHAIN_BRANCHES, 0, NULL};
 }
 
 /* Frees a place for a batch by moving an empty block. False: none can move. */
@@ -513,6 +518,46 @@ compact(struct chain *r, const struct tree_keep *keep)
 	return moved != NULL;
 }
 
+/*
+ * No view may begin here until this block is fetched, and only a new view would release the tip,
+ * the candidate or the deciding QC. So those yield: see chain_takes_batch() for what then remains.
+ */
+static bool
+room_force(struct chain *r, const uint8_t *fetched32, bool batch, uint64_t stable)
+{
+	struct qc_head branches[] = {r->high.head, r->locked, {0}, r->decided};
+	memcpy(branches[2].digest32, r->voted32, sizeof(r->voted32));
+	const struct tree_keep keep = {
+	    stable, branches, r->decided.height > stable ? 4 : 3, 0, fetched32};
+	chain_follow(r, &r->high.head);
+	return tree_make_room(&r->tree, batch, &keep) || compact(r, &keep);
+}
+
+/*
+ * A QC that is not old counts without its block, so such blocks go last, and never for a proposed
+ * batch. A TC may name it for one more view. In Minimmit the view of the highest QC may have
+ * another one.
+ */
+static bool
+room_make(struct chain *r, const struct message_header *h, bool batch, const struct tree_keep *keep)
+{
+	if (r->nonce != 0) {
+		struct tree_keep more = *keep;
+		uint64_t young =
+		    r->view - min_u64(r->view - 1, young_views(r) + chain_tenure(&r->me.config));
+		more.recent = max_u64(r->high.head.view, young);
+		/* Or the blocks of one branch could evict each other for ever. */
+		more.fetched32 = h->type == CHAIN_BLOCK ? h->digest : NULL;
+		if (tree_make_room(&r->tree, batch, &more) || compact(r, &more))
+			return true;
+		if (batch && h->type == CHAIN_PROPOSAL)
+			return false;
+	}
+	return tree_make_room(&r->tree, batch, keep) || compact(r, keep) ||
+	       (h->type == CHAIN_BLOCK && r->nonce != 0 &&
+		   room_force(r, h->digest, batch, keep->stable));
+}
+
 struct block *
 chain_add(struct chain *r, const struct message *m, const struct proposal *p, struct outbox *out)
 {
@@ -523,7 +568,7 @@ chain_add(struct chain *r, const struct message *m, const struct proposal *p, st
 	if (r->nonce == 0 && batch && r->tree.full_free == 0 &&
 	    tree_make_room(&r->tree, false, &keep) && r->tree.full_free == 0)
 		compact(r, &keep);
-	if (!tree_make_room(&r->tree, batch, &keep) && !compact(r, &keep)) {
+	if (!room_make(r, m->header, batch, &keep)) {
 		r->figures.blocks_lost++;
 		return NULL;
 	}

@@ -128,8 +128,12 @@ propose_on_request(struct chain *r, const struct message *m, struct outbox *out)
 	replica_set to = is_known_to_all(r, m->header) ? 0 : orderer(r);
 	const struct pool *pool = &r->requests.pool;
 	uint32_t before = pool->last;
-	if (!RULE(CHAIN_WAITS_ALONE))
-		r->requests.retry_ns = r->me.now_ns + r->me.config.view_timeout_ns;
+	if (!RULE(CHAIN_WAITS_ALONE)) {
+		struct requests *q = &r->requests;
+		q->retry_ns = r->me.now_ns + r->me.config.view_timeout_ns;
+		memset(q->waits[requests_client(q, m->header->sender) - q->clients], 0,
+		    sizeof(*q->waits));
+	}
 	uint32_t large = out->large_count;
 	requests_take(&r->requests, m, to, out);
 	/* A step has room for one large message. */

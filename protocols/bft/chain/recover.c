@@ -109,7 +109,9 @@ recover_help(struct chain *r, uint64_t view)
 {
 	uint64_t next = chain_view_after(&r->me.config, r->view);
 	view = view < next ? view : next;
-	if (is_awaited(r) || view <= r->high.head.view)
+	/* A stable leader could keep a small call open, to hide one for the next tenure. */
+	bool raises = r->me.config.stable_leader && view > r->push_to;
+	if ((is_awaited(r) && !raises) || view <= r->high.head.view)
 		return;
 	r->push_to = view;
 	r->push_ns = r->me.now_ns;

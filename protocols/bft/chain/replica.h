@@ -416,12 +416,19 @@ entered_by_qc(const struct chain *r)
 	return r->high.head.view + 1 == r->view;
 }
 
+/* The views for which a QC counts without its block. A small tree can keep fewer rivals. */
+static inline uint64_t
+young_views(const struct chain *r)
+{
+	return min_u64(r->interval, CHAIN_VIEWS_KEPT) * chain_tenure(&r->me.config);
+}
+
 /* By `view`, so many leaders have failed since this QC that its voters may have dropped the block.
  */
 static inline bool
 qc_is_old(const struct chain *r, const struct qc_head *head, uint64_t view)
 {
-	return view > head->view + CHAIN_VIEWS_KEPT * chain_tenure(&r->me.config);
+	return view > head->view + young_views(r);
 }
 
 /* Somebody recovers, and there is no QC yet that it could go on from: see recover.c. */

@@ -826,7 +826,9 @@ recovery_awaits_its_snapshot(void)
 	autobahn_recover(r, &out);
 	CU_ASSERT_TRUE(r->recovering);
 	progress.durable = 1;
+	r->tick = r->peers[1].tick = 1001;
 	autobahn_recover(r, &out);
+	CU_ASSERT_TRUE(r->tick >= r->peers[1].tick); /* or its silence would go unnoticed */
 	CU_ASSERT_FALSE(r->recovering);
 	out.progress = NULL;
 }

@@ -66,7 +66,36 @@ replayed_status_hides_no_missing_commit(void)
 	CU_ASSERT_TRUE(peer->push_to > status.high);
 }
 
+/* The stable leader lies: right behind each of its QCs it asks for the next. */
+static void
+small_calls_hide_no_recovery(void)
+{
+	enum { LEADER = 0, FORGETS = 6 };
+	const struct chain_status status = {0};
+	struct draft call = {.type = HOTSTUFF_STATUS, .body_size = sizeof(status), .body = &status};
+	rig_open(2, false);
+	rig.config.stable_leader = true;
+	for (uint16_t i = 0; i < rig.config.replicas_count; i++)
+		rig_start(i, false);
+	rig.nodes[LEADER].deaf = replica_bit(FORGETS);
+	rig_start(FORGETS, true);
+	for (uint32_t round = 0; round < 1024 && replica(FORGETS)->silent; round++) {
+		struct chain *liar = replica(LEADER);
+		liar->status_tick = liar->tick; /* it sends no other STATUS */
+		liar->filled = 1;		/* and one empty block */
+		node_work(&rig.nodes[LEADER]);
+		rig_deliver();
+		for (uint16_t i = 1; i < FORGETS; i++) {
+			call.view = call.seq = replica(i)->view;
+			rig_give(i, packet_forge(LEADER, call));
+		}
+		rig_wait(2);
+	}
+	CU_ASSERT_FALSE(replica(FORGETS)->silent);
+}
+
 static const struct unit_story stories[] = {
+    {"small calls for help hide no recovery", small_calls_hide_no_recovery},
     {"a replayed FETCH keeps no block away", replayed_fetch_keeps_no_block_away},
     {"a replayed STATUS does not stop a recovery", replayed_status_does_not_stop_a_recovery},
     {"a replayed STATUS hides no missing commit", replayed_status_hides_no_missing_commit},

@@ -366,8 +366,11 @@ requests_executed(struct requests *q, uint16_t client, uint64_t timestamp)
 	uint64_t before = c->executed;
 	if (timestamp > before)
 		c->executed = timestamp;
-	if (c->cell == 0)
+	if (c->cell == 0) {
+		if (__builtin_expect(q->pool_full != 0, 0) && timestamp > before)
+			q->refused_ns[c - q->clients] = 0;
 		return;
+	}
 	if (pool_request(&q->pool, c->cell - 1)->seq > timestamp) {
 		if (q->pool.cells[c->cell - 1].inherits && timestamp > before)
 			requests_place_yield(q, c->cell - 1);

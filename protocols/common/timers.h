@@ -143,6 +143,9 @@ gaps_note(struct gaps *g, const struct member *me, uint64_t heard_ns)
 		g->longest_ns = max_u64(g->longest_ns, gap_ns);
 		g->ended_ns = me->now_ns;
 		g->count += g->count < GAPS_REPEATS;
+	} else if (gap_ns > timeout_ns) {
+		/* A burst may overflow the receiver, so a longer gap refutes nothing. */
+		g->ended_ns = me->now_ns;
 	} else if (me->now_ns - g->ended_ns > GAPS_STEADY_TIMEOUTS * timeout_ns) {
 		*g = (struct gaps){0};
 	}

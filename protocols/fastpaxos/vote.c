@@ -24,14 +24,26 @@ fastpaxos_abstain(struct vr *r, uint64_t end, struct outbox *out)
 		fastpaxos_pad(r, last, out);
 }
 
+/* Each copy of a large request may trail later numbers, so in the end it gets a slot anyway. */
+static bool
+is_overdue(const struct vr *r, const struct message *m)
+{
+	const struct message_header *request = (const void *)batch_cursor(m->body, m->body_size).at;
+	const struct client_state *c = requests_client(&r->requests, request->sender);
+	return c->cell != 0 && request->seq > c->executed &&
+	       r->me.now_ns - r->requests.pool.cells[c->cell - 1].arrived_ns >
+		   r->me.config.view_timeout_ns;
+}
+
 /*
  * The slot for the request that has just come, or 0. Slots go by arrival, so after one lost request
  * an acceptor would collide in all later ones. It therefore resumes where the leader has said.
  * Nothing but speed depends on that.
  */
 static uint64_t
-slot_next(struct vr *r, const struct message_header *h)
+slot_next(struct vr *r, const struct message *m)
 {
+	const struct message_header *h = m->header;
 	struct fastpaxos *f = fastpaxos_of(r);
 	const struct sequencer_stamp *stamp = (const void *)h->digest;
 	if (stamp->life != f->life) {
@@ -45,7 +57,7 @@ slot_next(struct vr *r, const struct message_header *h)
 		f->realigns = false;
 	}
 	f->highest = max_u64(f->highest, h->seq);
-	return h->seq > f->passed ? f->next : 0;
+	return h->seq > f->passed || is_overdue(r, m) ? f->next : 0;
 }
 
 /* The leader has a slot for each request, and moves the stream if the usual one is taken. */
@@ -61,7 +73,8 @@ leader_vote(struct vr *r, const struct message *m, uint64_t seq, struct outbox *
 	}
 	if (seq <= f->own_last || !fastpaxos_fits(r, seq) || f->life != f->stream.life) {
 		seq = f->next = f->own_last + 1;
-		f->stream = (struct fastpaxos_stream){f->life, seq - m->header->seq};
+		uint64_t number = m->header->seq > f->passed ? m->header->seq : f->highest;
+		f->stream = (struct fastpaxos_stream){f->life, seq - number};
 	}
 	/* A duplicate has taken a slot. Whoever joins later would never vote, and so never collide.
 	 */
@@ -107,7 +120,7 @@ fastpaxos_on_stamp(struct vr *r, const struct event *event, struct outbox *out)
 		return;
 	/* Clients ask it next, and only one that has a session passes anything on. */
 	sequenced_of(r)->sequencer = m->header->sender - r->me.config.replicas_count;
-	uint64_t seq = r->active ? slot_next(r, m->header) : 0;
+	uint64_t seq = r->active ? slot_next(r, m) : 0;
 	if (seq != 0 && vr_leads(r))
 		leader_vote(r, m, seq, out);
 	else if (seq != 0)

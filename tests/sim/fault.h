@@ -83,7 +83,7 @@ enum fault_kind {
 	FAULT_DEFERRAL, /* likewise, but they are late by some message delays */
 	FAULT_PREEMPT,	/* liars put an old message before each of `to`; `amount`: enum preempt_age
 			 */
-	FAULT_SLOW_BATCHES, /* messages that carry requests take `amount` ns more */
+	FAULT_SLOW_BATCHES, /* requests (of any clients in `to`) delay messages by `amount` ns */
 	FAULT_BURSTS,	    /* messages are held until the next multiple of `amount` ns */
 	FAULT_FULL_LOAD,    /* all clients ask without a pause, until each has `amount` answers */
 	/* One message: the amount-th of the link from `from` to `to`. */

@@ -21,6 +21,12 @@ static void
 client_hinder(struct drawer *d, replica_set client, replica_set replica)
 {
 	replica_set others = d->replicas & ~replica;
+	/* Its requests are large, and so they trail later numbers. */
+	if (d->sequencers != 0 && chance(d, 20)) {
+		link_add(d, FAULT_SLOW_BATCHES, d->sequencers, d->replicas | client,
+		    PICK(&d->random, 1, 3, 5, 9) * d->timeout_ns / 2);
+		return;
+	}
 	if (chance(d, 25)) {
 		link_add(d, FAULT_SLOW, client, some_of(d, d->all), span(d, 4 * d->timeout_ns));
 		link_add(d, FAULT_LOSS, d->all, client, PICK(&d->random, 0, 300));

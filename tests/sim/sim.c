@@ -236,7 +236,9 @@ schedule_study(struct sim *sim)
 			replica_set side = f->from & replicas;
 			if (set_count(side) > set_count(f->to & replicas) && f->to != 0)
 				side = f->to & replicas;
-			lost |= f->kind == FAULT_SLOW && side == replicas ? 0 : side;
+			bool delays = f->kind == FAULT_SLOW || f->kind == FAULT_SLOW_BATCHES ||
+				      f->kind == FAULT_BURSTS;
+			lost |= delays && side == replicas ? 0 : side;
 		}
 	}
 	sim->disturbed |= sim->liars != 0;

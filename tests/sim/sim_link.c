@@ -121,15 +121,18 @@ class_is_omitted(const struct fault *f, const struct sim_passage *passage)
 	return random_mix(key) % 100 < o.percent;
 }
 
-/* In every mode's messages, a request keeps its header and its alignment. */
+/* In every mode's messages, a request keeps its header and its alignment. No `nodes`: anybody's. */
 static bool
-carries_request(const struct packet *packet)
+carries_request(const struct sim *sim, const struct packet *packet, replica_set nodes)
 {
 	const struct message_header *outer = (const void *)packet->data;
 	for (size_t at = 0; at + sizeof(*outer) <= packet->size; at += MESSAGE_ALIGNMENT) {
 		const struct message_header *h = (const void *)(packet->data + at);
 		if (h->cluster == outer->cluster && h->protocol == outer->protocol &&
-		    h->version == outer->version && h->type == MESSAGE_REQUEST)
+		    h->version == outer->version && h->type == MESSAGE_REQUEST &&
+		    (nodes == 0 ||
+			(h->sender < sim->options.clients &&
+			    set_has(nodes, sim->replicas_count + sim->slot_clients[h->sender]))))
 			return true;
 	}
 	return false;
@@ -143,7 +146,9 @@ concerns(const struct sim *sim, const struct fault *f, const struct sim_passage 
 	if (f->kind <= FAULT_CLOG || f->kind == FAULT_BURSTS)
 		return true;
 	if (f->kind == FAULT_SLOW_BATCHES)
-		return header->type == MESSAGE_SEGMENT || carries_request(passage->packet);
+		return header->type == MESSAGE_SEGMENT ||
+		       carries_request(
+			   sim, passage->packet, f->to & ~set_below(sim->replicas_count));
 	uint64_t views_end = sim->config->search ? f->amount >> FAULT_VIEWS_SHIFT : 0;
 	if (f->kind >= FAULT_OMISSION ? !class_is_omitted(f, passage)
 				      : views_end != 0 && header->view >= views_end)

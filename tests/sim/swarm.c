@@ -721,7 +721,7 @@ swarm_play(struct sim *sim)
 			leader_await(sim, f);
 		else if (f->kind == FAULT_ROUND)
 			rounds_play(sim, f);
-		else if (f->kind == FAULT_SLOW_BATCHES)
+		else if (f->kind == FAULT_SLOW_BATCHES && f->to <= set_below(sim->replicas_count))
 			slow_batches_judge(sim, *f);
 		else if (f->kind == FAULT_FULL_LOAD)
 			full_load_judge(sim, f);

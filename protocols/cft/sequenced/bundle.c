@@ -104,6 +104,10 @@ sequenced_on_executed(struct vr *r, const struct executed *e, struct outbox *out
 		r->credited = max_u64(r->credited, e->seq);
 	s->results = 0;
 	r->apply.executed = e->seq;
+	/* The timeout limits the wait for late requests: prompt ones must not shorten it again. */
+	const struct pool *pool = &r->requests.pool;
+	if (pool->first != 0 && pool->cells[pool->first - 1].arrived_ns < r->change_ns)
+		r->backoff.progress = 0;
 	vr_order_on_progress(r);
 	if (e->state_digest32 != NULL && e->seq > r->log.committed)
 		sequenced_checkpoint(r, e->seq, e->state_digest32);

@@ -56,6 +56,8 @@ fetch_say(struct vr *r, struct progress_range range, replica_set to, struct outb
 void
 vr_repair_fetch(struct vr *r, uint64_t seq, struct outbox *out)
 {
+	if (!vr_log_fits(r, seq) && progress_yields(&r->gap, &r->me))
+		return;
 	/* Retries fall on ticks, which are rounded down. */
 	if (r->me.now_ns - r->gap.asked_ns >=
 	    VR_TICKS_PER_TIMEOUT / PROGRESS_RETRY_PART * r->tick_ns)
@@ -311,14 +313,16 @@ primary_tick(struct vr *r, struct outbox *out)
 static void
 remind(struct vr *r, struct outbox *out)
 {
-	if (RULE(VR_WAITS_ALONE) && requests_spread(&r->requests, out))
-		return;
 	/*
 	 * A sequencer numbers every copy. A replica that hears nothing would never stop, nor would
 	 * one that alone finds a request authentic, and takes it back from each no-op.
 	 */
 	enum { WANTED_TIMEOUTS = 16 };
 	bool wanted = r->me.now_ns - r->request_ns < WANTED_TIMEOUTS * r->me.config.view_timeout_ns;
+	/* Two such replicas would take each other's relays for the client's retries. */
+	bool spreads = wanted || r->hooks.sequencer == NULL;
+	if (RULE(VR_WAITS_ALONE) && spreads && requests_spread(&r->requests, out))
+		return;
 	bool sequenced = wanted && r->hooks.sequencer != NULL && r->tick % VR_REMIND_TICKS == 0 &&
 			 r->wanted <= r->me.view;
 	/* While commits are late, copies would lengthen the log until no view change can move it.

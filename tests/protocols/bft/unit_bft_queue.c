@@ -86,6 +86,7 @@ execute_next(uint16_t client)
 	if (c->executed == c->sent)
 		return;
 	requests_executed(&w.requests, client, ++c->executed);
+	c->refused = false;
 	if (c->held == 0 || (c->held > c->executed && !c->replaced))
 		return;
 	w.served_ns = held_before(c->since_ns) == 0 ? w.me.now_ns : w.served_ns;

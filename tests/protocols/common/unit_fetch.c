@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Whom a replica asks for what it lacks, when it asks again, and how much it serves. */
 #include "protocols/common/fetch.h"
+#include "protocols/common/timers.h"
 #include "tests/support/unit.h"
 
 enum { SELF = 1, MS = 1000000, TIMEOUT_NS = 64 * MS, TRIP_NS = 3 * MS, MIB = 1 << 20 };
@@ -151,7 +152,31 @@ peers_are_served_in_turn(void)
 	CU_ASSERT_EQUAL(fetch_next_served(&fetcher, owed), 0);
 }
 
+static void
+hear_after(struct gaps *g, uint64_t timeouts)
+{
+	me.now_ns += timeouts * TIMEOUT_NS;
+	gaps_note(g, &me, me.now_ns - timeouts * TIMEOUT_NS);
+}
+
+static void
+bursts_are_learned_despite_losses(void)
+{
+	struct gaps g = {0};
+	begin(4);
+	for (uint32_t i = 0; i < GAPS_REPEATS; i++) {
+		hear_after(&g, 5);
+		hear_after(&g, 15);
+		hear_after(&g, 0);
+	}
+	CU_ASSERT_EQUAL(gaps_ns(&g), 5ULL * TIMEOUT_NS);
+	for (uint32_t i = 0; i <= GAPS_STEADY_TIMEOUTS; i++)
+		hear_after(&g, 1);
+	CU_ASSERT_EQUAL(gaps_ns(&g), 0);
+}
+
 static const struct unit_story stories[] = {
+    {"a link's bursts are learned although some are lost", bursts_are_learned_despite_losses},
     {"each holder is asked, then everybody", holders_then_everybody},
     {"a late holder is asked at once, and again after a loss", holder_is_soon_asked},
     {"silent holders come last, for a while", silent_holders_come_last},

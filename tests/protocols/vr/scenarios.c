@@ -819,7 +819,26 @@ former_primary_is_not_fit(void)
 	    }});
 }
 
+static bool
+timeout_is_plain_again(struct sim *sim)
+{
+	return replica(sim, 2)->me.view > 0 && replica(sim, 2)->backoff.doublings == 0;
+}
+
+/* Requests that need the time are delivered one by one. */
+static void
+single_slots_ease_the_timeout(void)
+{
+	const struct fault planned[] = {during(FAULT_PAUSE, R(0), 100 * MS, 400 * MS)};
+	tell((struct scenario){.story = "single slots",
+	    .horizon_ns = 5000 * MS,
+	    .timed = true,
+	    PLANNED(planned),
+	    .rules = {{.at_ns = 500 * MS, .when = timeout_is_plain_again}}});
+}
+
 static const struct unit_story stories[] = {
+    STORY(single_slots_ease_the_timeout),
     STORY(former_primary_is_not_fit),
     STORY(late_recovery),
     STORY(late_recovery_stalls_no_majority),

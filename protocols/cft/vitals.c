@@ -188,7 +188,12 @@ static void
 gaps_update(struct vitals *v, struct vitals_peer *peer, const struct vitals_probe *answer)
 {
 	const struct member *me = v->me;
-	gaps_note(&peer->gaps, me, max_u64(peer->answered_ns, answer->clock.sent_ns));
+	uint64_t heard_ns = max_u64(peer->answered_ns, answer->clock.sent_ns);
+	gaps_note(&peer->gaps, me, heard_ns);
+	/* A slow disk explains a long silence better than lost bursts do. */
+	if (me->now_ns - heard_ns > GAPS_TIMEOUTS_MAX * me->config.view_timeout_ns &&
+	    answer->disk_ns > me->config.view_timeout_ns)
+		peer->gaps = (struct gaps){0};
 	v->gap_ns = 0;
 	for (uint32_t i = 0; i < me->config.replicas_count; i++) {
 		const struct gaps *g = &v->peers[i].gaps;

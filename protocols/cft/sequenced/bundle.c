@@ -99,12 +99,9 @@ sequenced_on_executed(struct vr *r, const struct executed *e, struct outbox *out
 		return;
 	check(e->seq > r->apply.executed);
 	s->bundles_done++;
-	/* No-ops do not show that the timeout suffices for requests. */
-	if (s->results == 0 && e->results_count == 0)
-		r->credited = max_u64(r->credited, e->seq);
 	s->results = 0;
 	r->apply.executed = e->seq;
-	/* The timeout limits the wait for late requests: prompt ones must not shorten it again. */
+	/* A late request needs a long timeout, which no-ops and prompt ones must not shorten. */
 	const struct pool *pool = &r->requests.pool;
 	if (pool->first != 0 && pool->cells[pool->first - 1].arrived_ns < r->change_ns)
 		r->backoff.progress = 0;

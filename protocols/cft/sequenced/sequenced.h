@@ -175,9 +175,8 @@ static inline uint64_t
 sequenced_result_slot(struct vr *r, const struct executed *e, const struct result *result)
 {
 	uint64_t slot = e->seq;
-	sequenced_of(r)->results += slot != 0;
 	if (slot != 0 && slot != r->apply.executed + 1)
-		slot = r->apply.executed + sequenced_of(r)->results;
+		slot = r->apply.executed + ++sequenced_of(r)->results;
 	/* A client that has asked a follower may not hear the leader. */
 	const struct message_header *waits = requests_pending(&r->requests, result->client);
 	if (waits != NULL && (waits->view & CFT_DETOUR) != 0)

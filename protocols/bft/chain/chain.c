@@ -500,9 +500,10 @@ keep_of(const struct chain *r, struct qc_head branches[CHAIN_BRANCHES])
 	memcpy(branches[6].digest32, r->voted32, sizeof(r->voted32));
 	uint64_t stable = RULE(ENGINE_EXECUTED_EVICTED) ? stable_height(r) : r->executed;
 	/* The journal does not tell whether room_force() has evicted a stable block. */
-	for (uint32_t i = 2; r->nonce == 0 && i <= 3; i++) {
-		if (branches[i].height <= stable)
-			branches[i] = r->high.head;
+	for (uint32_t i = 0; r->nonce == 0 && i < CHAIN_BRANCHES; i++) {
+		const struct block *b = tree_find(&r->tree, branches[i].digest32);
+		if (b != NULL && b->justify.height < stable)
+			branches[i] = (struct qc_head){0};
 	}
 	return (struct tree_keep){stable, branches, CHAIN_BRANCHES, 0, NULL};
 }

@@ -85,7 +85,7 @@ small_calls_hide_no_recovery(void)
 		liar->filled = 1;		/* and one empty block */
 		node_work(&rig.nodes[LEADER]);
 		rig_deliver();
-		for (uint16_t i = 1; i < FORGETS; i++) {
+		for (uint16_t i = 1; i < (uint16_t)FORGETS; i++) {
 			call.view = call.seq = replica(i)->view;
 			rig_give(i, packet_forge(LEADER, call));
 		}

@@ -60,7 +60,37 @@ stale_finalizations_stop_no_fetch(void)
 	CU_ASSERT_NOT_EQUAL(rig.nodes[0].written, 0);
 }
 
+static struct block *
+batch_add(struct chain *r, uint64_t view, struct qc_head parent)
+{
+	static struct outbox unused;
+	static const uint8_t body[8];
+	struct message_header h = {.type = CHAIN_BLOCK};
+	memcpy(h.digest, &view, sizeof(view));
+	const struct message m = {.header = &h, .body = body, .body_size = sizeof(body)};
+	const struct proposal p = {.batch_size = sizeof(body),
+	    .head = {.view = view, .height = parent.height + 1, .justify = parent}};
+	return chain_add(r, &m, &p, &unused);
+}
+
+/* room_force() evicted the stable block, whose QC is still the highest in the journal. */
+static void
+replay_evicts_the_stable_block(void)
+{
+	rig_open(1, false);
+	struct chain *r = (struct chain *)rig.nodes[0].me;
+	r->nonce = 0;
+	struct block *stable = batch_add(r, 1, (struct qc_head){0});
+	stable->committed = true;
+	r->high.head = r->decided = block_name(stable);
+	r->checkpoints.stable = r->committed = r->executed = 1;
+	for (uint64_t i = 0; i < r->tree.full_count; i++)
+		CU_ASSERT_PTR_NOT_NULL(batch_add(r, 2 + i, r->decided));
+	CU_ASSERT_PTR_NULL(tree_find(&r->tree, r->decided.digest32));
+}
+
 static const struct unit_story stories[] = {
+    {"replay evicts the stable block", replay_evicts_the_stable_block},
     {"stale finalizations stop no fetch", stale_finalizations_stop_no_fetch},
 };
 

@@ -266,7 +266,7 @@ view_has_block(const struct chain *r, uint64_t view)
 }
 
 static uint64_t *
-recent_of(struct sim_node *node, const struct chain *r, uint64_t index)
+recent_of(struct sim_node *node, const struct chain *r, unsigned index)
 {
 	return mark_of(&node->sim->oracle, r->me.config.instance, node->index, MARK_RECENT + index);
 }
@@ -276,16 +276,16 @@ static void
 retention_judge(struct sim_node *node, const struct chain *r, bool opened)
 {
 	const struct block *b = tree_find(&r->tree, r->voted32);
-	for (uint64_t i = 0; opened && i < RECENT_VOTES; i++)
+	for (unsigned i = 0; opened && i < RECENT_VOTES; i++)
 		*recent_of(node, r, 2 * i) = 0;
 	if (r->high.head.view + 1 == r->view && r->given_up < r->view)
 		return;
 	if (b != NULL) {
-		uint64_t i = b->view / chain_tenure(&r->me.config) % RECENT_VOTES;
+		unsigned i = (unsigned)(b->view / chain_tenure(&r->me.config) % RECENT_VOTES);
 		*recent_of(node, r, 2 * i) = b->view;
 		*recent_of(node, r, 2 * i + 1) = b->height;
 	}
-	for (uint64_t i = 0; r->tree.full_free == 0 && i < RECENT_VOTES; i++) {
+	for (unsigned i = 0; r->tree.full_free == 0 && i < RECENT_VOTES; i++) {
 		const struct qc_head vote = {.view = *recent_of(node, r, 2 * i)};
 		if (vote.view > r->high.head.view && !qc_is_old(r, &vote, r->tc.head.view) &&
 		    *recent_of(node, r, 2 * i + 1) > r->committed && !view_has_block(r, vote.view))

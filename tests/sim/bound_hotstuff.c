@@ -8,9 +8,8 @@
 #include "promise.h"
 #include "protocols/bft/chain/replica.h"
 
-/* Views that outlast restarts: of the last vote, the last before memory was lost, the last lock. */
-enum mark { MARK_VOTED, MARK_FORMER, MARK_LOCKED, MARK_RECENT };
-enum { RECENT_VOTES = 16 }; /* from MARK_RECENT on: the view and height of each, in this life */
+/* Views that outlast restarts: the last vote, the last before memory was lost, lock and TC. */
+enum mark { MARK_VOTED, MARK_FORMER, MARK_LOCKED, MARK_TC };
 
 static uint64_t *
 mark_of(struct oracle *o, uint16_t instance, uint16_t replica, enum mark mark)
@@ -256,44 +255,38 @@ abstention_judge(struct sim_node *node, const struct chain *r)
 }
 
 static bool
-view_has_block(const struct chain *r, uint64_t view)
+has_branch_since(const struct chain *r, uint64_t view)
 {
 	for (uint32_t i = 0; i < r->tree.places_count; i++) {
-		if (r->tree.blocks[i].used && r->tree.blocks[i].view == view)
+		const struct block *b = &r->tree.blocks[i];
+		if (!b->used || b->view < view)
+			continue;
+		while (b != NULL && b->parent.height > r->committed)
+			b = tree_parent(&r->tree, b);
+		if (b != NULL)
 			return true;
 	}
 	return false;
 }
 
-static uint64_t *
-recent_of(struct sim_node *node, const struct chain *r, unsigned index)
-{
-	return mark_of(&node->sim->oracle, r->me.config.instance, node->index, MARK_RECENT + index);
-}
-
-/* A young QC counts without its block. If the voters had dropped that, nobody could extend it. */
+/* A TC binds leaders to the QC that it names, whose voters may all have evicted the block. */
 static void
-retention_judge(struct sim_node *node, const struct chain *r, bool opened)
+availability_judge(struct sim_node *node, const struct chain *r, bool opened)
 {
-	const struct block *b = tree_find(&r->tree, r->voted32);
-	for (unsigned i = 0; opened && i < RECENT_VOTES; i++)
-		*recent_of(node, r, 2 * i) = 0;
-	if (r->high.head.view + 1 == r->view && r->given_up < r->view)
+	uint64_t *last = mark_of(&node->sim->oracle, r->me.config.instance, node->index, MARK_TC);
+	bool adopted = !opened && r->tc.head.view > *last && !entered_by_qc(r);
+	*last = r->tc.head.view;
+	if (!adopted)
 		return;
-	if (b != NULL) {
-		unsigned i = (unsigned)(b->view / chain_tenure(&r->me.config) % RECENT_VOTES);
-		*recent_of(node, r, 2 * i) = b->view;
-		*recent_of(node, r, 2 * i + 1) = b->height;
-	}
-	for (unsigned i = 0; r->tree.full_free == 0 && i < RECENT_VOTES; i++) {
-		const struct qc_head vote = {.view = *recent_of(node, r, 2 * i)};
-		if (vote.view > r->high.head.view && !qc_is_old(r, &vote, r->tc.head.view) &&
-		    *recent_of(node, r, 2 * i + 1) > r->committed && !view_has_block(r, vote.view))
-			sim_fail(node->sim,
-			    "liveness: replica %u drops in view %" PRIu64
-			    " the block that it voted for in view %" PRIu64,
-			    node->index, r->view, vote.view);
-	}
+	uint64_t named = tc_kept_high(&r->tc);
+	/* A state transfer does not tell the view of its block. */
+	bool transferred = r->committed > r->decided.height;
+	if (named > r->decided.view && !transferred && r->high.head.height > r->committed &&
+	    !has_branch_since(r, named))
+		sim_fail(node->sim,
+		    "liveness: replica %u adopts a TC for view %" PRIu64
+		    ", but has no branch of view %" PRIu64 " or later to extend",
+		    node->index, r->tc.head.view, named);
 }
 
 static void
@@ -366,7 +359,7 @@ state_hotstuff(struct sim_node *node, uint16_t instance, bool opened)
 	if (node->sim->config->search && !opened)
 		lemmas_judge(node, r);
 	if (node->sim->config->search) {
-		retention_judge(node, r, opened);
+		availability_judge(node, r, opened);
 		dead_writer_excuse(node, r);
 	}
 	if (!node->wrote || opened || has_lanes(r))

@@ -360,7 +360,7 @@ if get_option('b_sanitize') == 'none'
     suite: ['sim', 'simulated'], timeout: 300, env: untouched)
   foreach name, words : {
     'modes': ['modes', '--phases', '150'],
-    'chains': ['mutants', '--phases', '6000', '--only', 'CHAIN_COMMIT_GAPS|CHAIN_WAITS_ALONE'],
+    'chains': ['mutants', '--phases', '6000', '--only', 'CHAIN_(COMMIT_GAPS|WAITS_ALONE|TC_WITH)'],
   }
     test('sim_search_' + name, find_program('search.py'),
       args: [words, '--program', sim_mutants, '--output', meson.current_build_dir() / 'search'],

@@ -263,10 +263,6 @@ branches_mark(struct tree *t, const struct tree_keep *keep)
 		t->blocks[i].marked = t->blocks[i].committed && t->blocks[i].height > keep->stable;
 	for (uint32_t i = 0; i < keep->branches_count; i++)
 		branch_mark(t, tree_find(t, keep->branches[i].digest32), keep->stable);
-	for (uint32_t i = 0; keep->recent != 0 && i < t->places_count; i++) {
-		if (t->blocks[i].used && t->blocks[i].view >= keep->recent)
-			branch_mark(t, &t->blocks[i], keep->stable);
-	}
 	for (uint32_t i = 0; keep->fetched32 != NULL && i < t->places_count; i++) {
 		struct block *b = &t->blocks[i];
 		if (b->used && !b->marked)

@@ -160,7 +160,6 @@ struct tree_keep {
 	uint64_t stable;		/* what is committed and above this height stays; */
 	const struct qc_head *branches; /* blocks of these branches above it, too */
 	uint32_t branches_count;
-	uint64_t recent;	  /* unless 0, also the branches of all blocks since this view */
 	const uint8_t *fetched32; /* unless NULL, also the descendants of this missing block */
 };
 

@@ -160,7 +160,7 @@ certify(struct chain *r, struct block *b, struct outbox *out)
 const struct qc_head *
 chain_lacks(const struct chain *r, const struct qc_head *head, uint64_t view)
 {
-	if (!qc_is_old(r, head, view) || head->height < r->committed)
+	if (!qc_needs_branch(r, head, view) || head->height < r->committed)
 		return NULL;
 	if (head->height == r->committed && (!r->root_known || chain_is_root(r, head)))
 		return NULL;
@@ -189,7 +189,7 @@ high_retreat(struct chain *r, const struct qc *shown, uint64_t view)
 		qc = (struct qc){
 		    .head = r->recovered.head, .signatures = r->recovered.signatures64[0]};
 	if (qc.head.view < max_u64(r->locked.view, r->decided.view) ||
-	    (view <= r->view && !tc_is_shown(&tc, &qc.head)))
+	    (view <= view_after_tc(r) && !tc_is_shown(&tc, &qc.head)))
 		return;
 	for (uint32_t i = 0; i < r->tree.places_count; i++)
 		r->tree.blocks[i].certified &= r->tree.blocks[i].view <= qc.head.view;
@@ -200,16 +200,18 @@ high_retreat(struct chain *r, const struct qc *shown, uint64_t view)
 
 /*
  * Voters cannot keep the blocks of all failed views, and any of them may have a QC that turns up
- * late. So an old QC counts only with its branch. No TC then names a QC that nobody can extend.
+ * late. So a QC counts without its branch only until a view fails. Liveness then does not depend
+ * on the order of eviction. Take the latest view of any correct replica. If one has entered it by a
+ * TC, it holds a branch that the TC allows, and others fetch that or retreat to it. Otherwise the
+ * QC's correct voters have voted for nothing since, and the branch of the last vote is kept.
  */
 bool
 chain_admits(struct chain *r, const struct qc *qc, uint64_t view, struct outbox *out)
 {
 	const struct qc_head *high = &r->high.head;
-	uint64_t latest = view > r->view ? view : r->view;
-	if (chain_lacks(r, qc->head.view > high->view ? &qc->head : high, latest) == NULL)
+	if (chain_lacks(r, qc->head.view > high->view ? &qc->head : high, view) == NULL)
 		return true;
-	const struct qc_head *missing = chain_lacks(r, &qc->head, latest);
+	const struct qc_head *missing = chain_lacks(r, &qc->head, view);
 	if (missing != NULL) {
 		sync_want(r, missing, out);
 		r->status_gap = 1;
@@ -505,7 +507,7 @@ keep_of(const struct chain *r, struct qc_head branches[CHAIN_BRANCHES])
 		if (b != NULL && b->justify.height < stable)
 			branches[i] = (struct qc_head){0};
 	}
-	return (struct tree_keep){stable, branches, CHAIN_BRANCHES, 0, NULL};
+	return (struct tree_keep){stable, branches, CHAIN_BRANCHES, NULL};
 }
 
 /* Frees a place for a batch by moving an empty block. False: none can move. */
@@ -529,34 +531,22 @@ room_force(struct chain *r, const uint8_t *fetched32, bool batch, uint64_t stabl
 	struct qc_head branches[] = {r->high.head, r->locked, {0}, r->decided};
 	memcpy(branches[2].digest32, r->voted32, sizeof(r->voted32));
 	const struct tree_keep keep = {
-	    stable, branches, r->decided.height > stable ? 4 : 3, 0, fetched32};
+	    stable, branches, r->decided.height > stable ? 4 : 3, fetched32};
 	chain_follow(r, &r->high.head);
 	return tree_make_room(&r->tree, batch, &keep) || compact(r, &keep);
 }
 
-/*
- * A QC that is not old counts without its block, so such blocks go last, and never for a proposed
- * batch. A TC may name it for one more view. In Minimmit the view of the highest QC may have
- * another one.
- */
+/* A fetched block's descendants go last, or those of a branch could evict each other for ever. */
 static bool
 room_make(struct chain *r, const struct message_header *h, bool batch, const struct tree_keep *keep)
 {
-	if (r->nonce != 0) {
-		struct tree_keep more = *keep;
-		uint64_t young =
-		    r->view - min_u64(r->view - 1, young_views(r) + chain_tenure(&r->me.config));
-		more.recent = max_u64(r->high.head.view, young);
-		/* Or the blocks of one branch could evict each other for ever. */
-		more.fetched32 = h->type == CHAIN_BLOCK ? h->digest : NULL;
-		if (tree_make_room(&r->tree, batch, &more) || compact(r, &more))
-			return true;
-		if (batch && h->type == CHAIN_PROPOSAL)
-			return false;
-	}
+	bool fetched = h->type == CHAIN_BLOCK && r->nonce != 0;
+	struct tree_keep more = *keep;
+	more.fetched32 = h->digest;
+	if (fetched && (tree_make_room(&r->tree, batch, &more) || compact(r, &more)))
+		return true;
 	return tree_make_room(&r->tree, batch, keep) || compact(r, keep) ||
-	       (h->type == CHAIN_BLOCK && r->nonce != 0 &&
-		   room_force(r, h->digest, batch, keep->stable));
+	       (fetched && room_force(r, h->digest, batch, keep->stable));
 }
 
 struct block *

@@ -599,7 +599,7 @@ propose_again(struct chain *r, struct outbox *out)
 void
 claims_add_qc(const struct chain *r, const struct qc *qc, uint64_t view, struct claims *claims)
 {
-	bool known = chain_knows(r, &qc->head) && !qc_is_old(r, &qc->head, view) &&
+	bool known = chain_knows(r, &qc->head) && !qc_needs_branch(r, &qc->head, view) &&
 		     qc->head.view <= r->locked.view;
 	if (!known && !qc_is_genesis(&qc->head) && !justify_is_kept(r, qc))
 		vote_claim_qc(r, qc, claims);

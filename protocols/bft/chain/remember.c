@@ -8,7 +8,7 @@
  *                  without a body, the last committed block of a restatement
  *     FETCH        a block that a spare replica has not proven; without a body, one that has
  *                  lost its place in the tree
- *     CERTIFICATE  the highest QC, where it is old or no block on disk has it; with seq
+ *     CERTIFICATE  the highest QC, if a TC passed it or no block on disk has it; with seq
  *                  QC_RECOVERED, the one that recovery has locked on
  *     TIMEOUT      the highest TC, likewise
  *     FINALIZATION the one that has decided a block, so that others can still get it
@@ -68,7 +68,7 @@ chain_remember_block(struct chain *r, const struct block *b, struct outbox *out)
 		return;
 	block_keep(r, b, out);
 	if (!b->unproven && b->justify.view > r->on_disk.high &&
-	    !qc_is_old(r, &b->justify, r->view))
+	    !qc_needs_branch(r, &b->justify, 0))
 		r->on_disk.high = b->justify.view;
 }
 
@@ -395,7 +395,7 @@ chain_remember_resume(struct chain *r, struct outbox *out)
 	 * shows it, also a TC that they need to get to this view.
 	 */
 	struct qc last = {.head = r->replayed.head, .signatures = r->replayed.signatures64[0]};
-	chain_admits(r, &last, r->view, out);
+	chain_admits(r, &last, view_after_tc(r), out);
 	chain_seek(r, out);
 	/* Their leader sends them again to those who lack them. */
 	for (uint32_t i = 0; i < r->tree.places_count; i++) {

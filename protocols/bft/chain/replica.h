@@ -416,19 +416,20 @@ entered_by_qc(const struct chain *r)
 	return r->high.head.view + 1 == r->view;
 }
 
-/* The views for which a QC counts without its block. A small tree can keep fewer rivals. */
+/* Where the highest TC leads; 0 without one. */
 static inline uint64_t
-young_views(const struct chain *r)
+view_after_tc(const struct chain *r)
 {
-	return min_u64(r->interval, CHAIN_VIEWS_KEPT) * chain_tenure(&r->me.config);
+	return r->tc.head.view != 0 ? chain_view_after(&r->me.config, r->tc.head.view) : 0;
 }
 
-/* By `view`, so many leaders have failed since this QC that its voters may have dropped the block.
- */
+/* Does a TC name or pass this QC, or may one come to? See chain_admits(), also for `view`. */
 static inline bool
-qc_is_old(const struct chain *r, const struct qc_head *head, uint64_t view)
+qc_needs_branch(const struct chain *r, const struct qc_head *head, uint64_t view)
 {
-	return view > head->view + young_views(r);
+	if (!RULE(CHAIN_TC_WITHOUT_BRANCH))
+		return max_u64(view, r->view) > head->view + CHAIN_VIEWS_KEPT;
+	return view != 0 || head->view < view_after_tc(r);
 }
 
 /* Somebody recovers, and there is no QC yet that it could go on from: see recover.c. */
@@ -577,14 +578,11 @@ void vote_resume(struct chain *r, struct outbox *out);
  */
 bool chain_knows(const struct chain *r, const struct qc_head *head);
 /*
- * May a message with this valid QC be used? `view` is where its TC leads, 0 without one. If so, the
- * caller has to learn that TC. If not, what is missing of the QC's branch is asked for.
+ * May a message with this valid QC be used? `view` is that of a TIMEOUT, or where the message's TC
+ * leads, or 0. If so, the caller has to learn that TC. If not, the QC's branch is asked for.
  */
 bool chain_admits(struct chain *r, const struct qc *qc, uint64_t view, struct outbox *out);
-/*
- * Can a leader of `view` count on getting the block that this QC certifies, and its ancestors? NULL
- * if so, else the highest one that is missing here.
- */
+/* The highest block that chain_admits() needs for this QC and that is missing here, or NULL. */
 const struct qc_head *chain_lacks(const struct chain *r, const struct qc_head *head, uint64_t view);
 /* A valid QC. Where its view is above the highest known one's, its signatures were proven. */
 void chain_on_qc(struct chain *r, const struct qc *qc, struct outbox *out);

@@ -270,8 +270,7 @@ sync_on_certificate(struct chain *r, const struct message *m, struct outbox *out
 		return;
 	uint64_t view = answer_view(r, &a);
 	if (!chain_admits(r, &a.high, view, out)) {
-		sync_want_of(r, m->header->sender,
-		    chain_lacks(r, &a.high.head, max_u64(view, r->view)), out);
+		sync_want_of(r, m->header->sender, chain_lacks(r, &a.high.head, view), out);
 		return;
 	}
 	chain_on_qc(r, &a.high, out);

@@ -239,7 +239,7 @@ hidden_qc_is_old(struct sim *sim)
 {
 	for (uint32_t i = 0; i < sim->replicas_count; i++)
 		machine(sim, i)->backoff.doublings = 0;
-	return qc_is_old(machine(sim, 0), &hidden_qc.head, machine(sim, 0)->view);
+	return machine(sim, 0)->view > hidden_qc.head.view + CHAIN_VIEWS_KEPT;
 }
 
 static void
@@ -768,7 +768,8 @@ lures_are_ready(struct sim *sim)
 		memset(liar->voted32, 0, sizeof(liar->voted32));
 	}
 	const struct chain *r = machine(sim, 2);
-	bool ready = lures_count == CHAIN_WANTS_MAX && qc_is_old(r, &r->high.head, r->view);
+	bool ready =
+	    lures_count == CHAIN_WANTS_MAX && r->view > r->high.head.view + CHAIN_VIEWS_KEPT;
 	for (uint32_t i = 0; i < lures_count; i++) {
 		for (uint32_t j = 0; j < sim->replicas_count; j++)
 			ready &= tree_find(&machine(sim, j)->tree, lures[i].head.digest32) == NULL;

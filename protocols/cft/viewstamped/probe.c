@@ -2,16 +2,44 @@
 /* See probe.h. One core. */
 #include "protocols/cft/viewstamped/replica.h"
 
-enum { ASK_TICKS = 4 };
+enum { ASK_TICKS = 4, MISTAKES_MAX = 16 };
 
 /* ---- who is alive ------------------------------------------------------------------- */
+
+/*
+ * A late answer shows that its sender was suspected wrongly. Probes queue behind the log that a
+ * view change fetches, so that can recur in every view, on links that are steady in between.
+ */
+static void
+mistake_note(struct vr *r, uint16_t peer, const struct vitals_probe *answer)
+{
+	uint64_t heard_ns = max_u64(r->vitals.peers[peer].answered_ns, answer->clock.sent_ns);
+	if (answer->clock.nonce != r->me.config.nonce || heard_ns > r->me.now_ns ||
+	    vitals_alive_ns(&r->vitals, max_u64(heard_ns, r->woken_ns)) > r->me.now_ns ||
+	    r->me.now_ns - heard_ns > backoff_timeout_ns(&r->backoff, &r->me))
+		return;
+	if (r->mistakes.committed != r->log.committed)
+		r->mistakes = (struct vr_mistakes){.committed = r->log.committed};
+	r->mistakes.count += r->mistakes.view != r->me.view;
+	r->mistakes.view = r->me.view;
+	r->mistakes.longest_ns = max_u64(r->mistakes.longest_ns, r->me.now_ns - heard_ns);
+}
+
+/* Only many views without a commit earn more time, since a dead primary gets it too. */
+static uint64_t
+trusted_ns(const struct vr *r, uint64_t heard_ns)
+{
+	bool hasty = r->mistakes.count >= MISTAKES_MAX && r->mistakes.committed == r->log.committed;
+	return vitals_alive_ns(&r->vitals, heard_ns) +
+	       (hasty && heard_ns != 0 ? r->mistakes.longest_ns : 0);
+}
 
 /* A replica whose journal is full makes no step, so it hears nobody: that silence does not count.
  */
 static uint64_t
 alive_ns(const struct vr *r, uint64_t heard_ns)
 {
-	return vitals_alive_ns(&r->vitals, max_u64(heard_ns, r->woken_ns));
+	return trusted_ns(r, max_u64(heard_ns, r->woken_ns));
 }
 
 uint64_t
@@ -29,8 +57,7 @@ is_fit(const struct vr *r)
 {
 	uint32_t reached = 1;
 	for (uint32_t i = 0; i < r->me.config.replicas_count; i++)
-		reached +=
-		    vitals_alive_ns(&r->vitals, r->vitals.peers[i].answered_ns) > r->me.now_ns;
+		reached += trusted_ns(r, r->vitals.peers[i].answered_ns) > r->me.now_ns;
 	return !r->lost && !r->apply.moving &&
 	       (r->backoff.doublings == 0 || reached >= r->me.quorum);
 }
@@ -68,6 +95,8 @@ vr_probe_on_message(struct vr *r, const struct event *event, struct outbox *out)
 		vr_lives_on_renewed(r, m->header->sender, &probe);
 		break;
 	default:
+		if (probe.kind == VITALS_ANSWER)
+			mistake_note(r, m->header->sender, &probe);
 		if (vitals_take(&r->vitals, event, role, out) == 0)
 			break;
 		outbox_note(out,

@@ -177,6 +177,12 @@ struct vr {
 	struct siblings siblings;
 	uint64_t wanted;  /* the view that this replica would rather be in */
 	uint64_t calm_ns; /* from then on no recent commit has been slow */
+	struct vr_mistakes {
+		uint64_t committed;  /* since this commit-number, ... */
+		uint64_t count;	     /* ... so many views have had a wrong suspicion */
+		uint64_t view;	     /* the last of them */
+		uint64_t longest_ns; /* of those silences */
+	} mistakes;
 	struct backoff backoff;
 	uint64_t credited; /* the last slot that counted as progress for `backoff` */
 	struct {

@@ -202,4 +202,12 @@ tree_batch(const struct tree *t, const struct block *b)
 /* Every invariant, for machine.audit. */
 void tree_audit(const struct tree *t);
 
+/* The QC that a block carries. */
+static inline struct qc
+tree_justify(const struct tree *t, const struct block *b)
+{
+	const uint8_t *signatures = tree_body(t, b) + sizeof(struct block_head);
+	return (struct qc){.head = b->justify, .signatures = signatures};
+}
+
 #endif

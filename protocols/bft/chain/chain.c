@@ -181,10 +181,8 @@ high_retreat(struct chain *r, const struct qc *shown, uint64_t view)
 	struct tc tc = {.head = r->tc.head, .entries = (const uint8_t *)r->tc.entries};
 	struct qc qc = *shown;
 	const struct block *voted = tree_find(&r->tree, r->voted32);
-	if (voted != NULL && voted->justify.view > qc.head.view) {
-		qc.head = voted->justify;
-		qc.signatures = tree_body(&r->tree, voted) + sizeof(struct block_head);
-	}
+	if (voted != NULL && voted->justify.view > qc.head.view)
+		qc = tree_justify(&r->tree, voted);
 	if (r->recovered.head.view > qc.head.view)
 		qc = (struct qc){
 		    .head = r->recovered.head, .signatures = r->recovered.signatures64[0]};

@@ -529,9 +529,11 @@ sync_on_block(struct chain *r, const struct message *m, struct outbox *out)
 			sync_want(r, &b->parent, out);
 		else
 			sync_want_of(r, place - CHAIN_WANTS_MAX, &b->parent, out);
-		return;
+		/* After a retreat it may be an ancestor of the tip. */
+		chain_remark(r);
+	} else {
+		chain_on_fetched(r, b, out);
 	}
-	chain_on_fetched(r, b, out);
 	vote_try(r, out);
 }
 

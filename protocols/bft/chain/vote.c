@@ -141,9 +141,23 @@ vote_is_first(const struct chain *r, const struct block *b)
 	       !digest_equal(r->voted32, b->digest32);
 }
 
+/* This replica may have retreated from the candidate's QC, and fetched the branch since. */
+static void
+candidate_readmit(struct chain *r, struct outbox *out)
+{
+	const struct block *b = tree_find(&r->tree, r->candidate32);
+	if (b == NULL || b->unproven || b->justify.view <= r->high.head.view)
+		return;
+	const struct qc qc = tree_justify(&r->tree, b);
+	if (chain_admits(r, &qc, 0, out))
+		chain_on_qc(r, &qc, out);
+}
+
 void
 vote_try(struct chain *r, struct outbox *out)
 {
+	if (r->candidate == r->view && !entered_by_qc(r))
+		candidate_readmit(r, out);
 	if (recover_is_done(r, out) && !r->broken)
 		r->rules->vote(r, out);
 }

@@ -95,14 +95,6 @@ enum { HIDDEN_VIEW = 8 }; /* replica 0 leads it, and replica 1 collects its vote
 static uint64_t outage_view; /* the last view whose proposal is lost */
 
 static bool
-is_early(struct sim *sim, const struct message_header *h, uint16_t to)
-{
-	(void)sim;
-	(void)to;
-	return h->view == HIDDEN_VIEW || h->view == HIDDEN_VIEW + 1;
-}
-
-static bool
 is_later(struct sim *sim, const struct message_header *h, uint16_t to)
 {
 	(void)sim;
@@ -110,10 +102,12 @@ is_later(struct sim *sim, const struct message_header *h, uint16_t to)
 	return h->view > HIDDEN_VIEW && h->view <= outage_view;
 }
 
-/* From here on the TIMEOUTs of replicas 0, 2 and 3 no longer hold three votes for the block. */
+/* Replica 0 loses its own copy of the vote, so that TIMEOUTs do not make the QC. */
 static bool
 one_has_voted_anew(struct sim *sim)
 {
+	if (machine(sim, 0)->votes[0].head.view == HIDDEN_VIEW)
+		machine(sim, 0)->votes[0] = (struct signed_vote){0};
 	return machine(sim, 2)->votes[2].head.view > HIDDEN_VIEW;
 }
 
@@ -170,14 +164,8 @@ late_qc(bool collector_has_block, bool collector_restarts)
 			    .until = 1,
 			    .act = SCENARIO_HOLD,
 			    .amount = 1},
-			{.type = HOTSTUFF_TIMEOUT,
-			    .from = R(0),
-			    .like = is_early,
-			    .act = SCENARIO_DROP},
-			{.type = HOTSTUFF_TIMEOUT,
-			    .to = R(0),
-			    .like = is_early,
-			    .act = SCENARIO_DROP},
+			{.type = HOTSTUFF_TIMEOUT, .to = R(1), .until = 1, .act = SCENARIO_DROP},
+			{.to = R(1), .like = is_later, .until = 1, .act = SCENARIO_DROP},
 			{.type = HOTSTUFF_PROPOSAL, .like = is_later, .act = SCENARIO_DROP},
 			{.from = R(1), .after = 1, .until = 2, .act = SCENARIO_DROP},
 			{.to = R(1), .after = 1, .until = 2, .act = SCENARIO_DROP},

@@ -16,6 +16,7 @@ static const struct protocol_rule rules[] = {
     MUTANT(CHAIN_NO_FILLERS, "--faults swarm -f 1 -n 4 --disk"),
     MUTANT(CHAIN_COMMIT_GAPS, "--search"),
     MUTANT(CHAIN_WAITS_ALONE, "--search"),
+    MUTANT(CHAIN_ANCESTORS_UNJUDGED, "--search"),
     MUTANT(CHAIN_TC_WITHOUT_BRANCH, "--search"),
     MUTANT(CHAIN_ABANDONED_LOST, "--search"),
     MUTANT(CHAIN_ABANDONED_TWICE, "--search"),

@@ -8,8 +8,15 @@
 #include "promise.h"
 #include "protocols/bft/chain/replica.h"
 
-/* Views that outlast restarts: the last vote, the last before memory was lost, lock and TC. */
-enum mark { MARK_VOTED, MARK_FORMER, MARK_LOCKED, MARK_TC };
+/* What is noted of a replica across its restarts. */
+enum mark {
+	MARK_VOTED,	    /* the view of its last vote, */
+	MARK_FORMER,	    /* ... of the last before memory was lost, */
+	MARK_LOCKED,	    /* ... of the last lock, */
+	MARK_TC,	    /* ... of its TC, */
+	MARK_UNJUDGED,	    /* ... and of an ancestor of its highest QC that it has not certified */
+	MARK_UNJUDGED_TICK, /* since when */
+};
 
 static uint64_t *
 mark_of(struct oracle *o, uint16_t instance, uint16_t replica, enum mark mark)
@@ -280,13 +287,35 @@ availability_judge(struct sim_node *node, const struct chain *r, bool opened)
 		return;
 	uint64_t named = tc_kept_high(&r->tc);
 	/* A state transfer does not tell the view of its block. */
-	bool transferred = r->committed > r->decided.height;
-	if (named > r->decided.view && !transferred && r->high.head.height > r->committed &&
-	    !has_branch_since(r, named))
+	bool transferred = r->committed > r->decided.height && named < r->high.head.view;
+	bool settled = r->high.head.height < r->committed || chain_is_root(r, &r->high.head);
+	if (named > r->decided.view && !transferred && !settled && !has_branch_since(r, named))
 		sim_fail(node->sim,
 		    "liveness: replica %u adopts a TC for view %" PRIu64
 		    ", but has no branch of view %" PRIu64 " or later to extend",
 		    node->index, r->tc.head.view, named);
+}
+
+/* Leaders count on voters to see each commit that a branch shows, by their next tick. */
+static void
+ancestry_judge(struct sim_node *node, const struct chain *r, bool opened)
+{
+	struct oracle *o = &node->sim->oracle;
+	const struct block *b = tree_find(&r->tree, r->high.head.digest32);
+	while (b != NULL && b->height > r->committed && (b->certified || b->unproven))
+		b = tree_parent(&r->tree, b);
+	uint64_t view = b != NULL && b->height > r->committed && !opened ? b->view : 0;
+	uint64_t *last = mark_of(o, r->me.config.instance, node->index, MARK_UNJUDGED);
+	bool same = view == *last;
+	*last = view;
+	if (view == 0)
+		return;
+	uint64_t *since = mark_of(o, r->me.config.instance, node->index, MARK_UNJUDGED_TICK);
+	*since = same ? *since : r->tick;
+	if (r->tick > *since + 1)
+		sim_fail(node->sim,
+		    "liveness: replica %u does not apply the commit rule to view %" PRIu64,
+		    node->index, view);
 }
 
 static void
@@ -360,6 +389,7 @@ state_hotstuff(struct sim_node *node, uint16_t instance, bool opened)
 		lemmas_judge(node, r);
 	if (node->sim->config->search) {
 		availability_judge(node, r, opened);
+		ancestry_judge(node, r, opened);
 		dead_writer_excuse(node, r);
 	}
 	if (!node->wrote || opened || has_lanes(r))

@@ -360,7 +360,8 @@ if get_option('b_sanitize') == 'none'
     suite: ['sim', 'simulated'], timeout: 300, env: untouched)
   foreach name, words : {
     'modes': ['modes', '--phases', '150'],
-    'chains': ['mutants', '--phases', '6000', '--only', 'CHAIN_(COMMIT_GAPS|WAITS_ALONE|TC_WITH)'],
+    'chains': ['mutants', '--phases', '6000', '--only',
+      'CHAIN_(COMMIT_GAPS|WAITS_ALONE|TC_WITHOUT_BRANCH|ANCESTORS_UNJUDGED)'],
   }
     test('sim_search_' + name, find_program('search.py'),
       args: [words, '--program', sim_mutants, '--output', meson.current_build_dir() / 'search'],

@@ -162,7 +162,7 @@ chain_lacks(const struct chain *r, const struct qc_head *head, uint64_t view)
 {
 	if (!qc_needs_branch(r, head, view) || head->height < r->committed)
 		return NULL;
-	if (head->height == r->committed && (!r->root_known || chain_is_root(r, head)))
+	if (chain_is_root(r, head))
 		return NULL;
 	const struct block *b = tree_find(&r->tree, head->digest32);
 	for (; b != NULL && b->parent.height > r->committed; b = tree_parent(&r->tree, b))
@@ -383,10 +383,21 @@ chain_committed_for_all(const struct chain *r)
 	return stable;
 }
 
+/* Blocks fetched before their QC was admitted may show commits, on which leaders count. */
+static void
+ancestors_certify(struct chain *r, struct block *b, struct outbox *out)
+{
+	for (; b != NULL && b->height > r->committed; b = tree_parent(&r->tree, b)) {
+		if (!b->certified && !b->unproven && RULE(CHAIN_ANCESTORS_UNJUDGED))
+			certify(r, b, out);
+	}
+}
+
 void
 chain_seek(struct chain *r, struct outbox *out)
 {
-	const struct block *b = tree_find(&r->tree, r->high.head.digest32);
+	struct block *b = tree_find(&r->tree, r->high.head.digest32);
+	ancestors_certify(r, b, out);
 	chain_advance(r, out);
 	if (b != NULL)
 		chain_is_whole(r, b, out);

@@ -35,7 +35,8 @@ enum chain_mutant {
 	CHAIN_FINAL_OUTRUN,    /* views do not wait for slow voters */
 	CHAIN_TIMEOUT_ONCE,    /* a TIMEOUT is not sent again */
 	CHAIN_WAITS_ALONE,     /* the only replica with a request and its block does not relay it */
-	CHAIN_TC_WITHOUT_BRANCH, /* a TC may name a recent QC whose branch is missing */
+	CHAIN_TC_WITHOUT_BRANCH,  /* a TC may name a recent QC whose branch is missing */
+	CHAIN_ANCESTORS_UNJUDGED, /* commits within a fetched branch are missed */
 	CHAIN_MUTANTS_COUNT,
 };
 

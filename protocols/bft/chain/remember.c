@@ -380,6 +380,24 @@ tenure_check(const struct chain *r, struct outbox *out)
 		    spoken, 0, 0);
 }
 
+/*
+ * Earlier records may have brought back a QC that was given up. Others refuse whatever shows it,
+ * also a TC that they need to get to this view. The QC that came with that TC is in the last
+ * CERTIFICATE record, or in the view's proposal, or is the genesis QC.
+ */
+static void
+retreat_repeat(struct chain *r, struct outbox *out)
+{
+	struct qc shown[3] = {
+	    {.head = r->replayed.head, .signatures = r->replayed.signatures64[0]}};
+	const struct block *candidate = tree_find(&r->tree, r->candidate32);
+	shown[2].signatures = shown[0].signatures;
+	shown[1] = candidate != NULL && !candidate->unproven ? tree_justify(&r->tree, candidate)
+							     : shown[2];
+	for (uint32_t i = 0; i < 3; i++)
+		chain_admits(r, &shown[i], view_after_tc(r), out);
+}
+
 /* The first event of the new life. The own vote is said again, also to be signed for TIMEOUTs. */
 void
 chain_remember_resume(struct chain *r, struct outbox *out)
@@ -390,12 +408,7 @@ chain_remember_resume(struct chain *r, struct outbox *out)
 		r->led = view_spoken(r) + 1;
 	r->resumed_view = view_spoken(r) + 1;
 	tenure_check(r, out);
-	/*
-	 * Earlier records may have brought back a QC that was given up. Others refuse whatever
-	 * shows it, also a TC that they need to get to this view.
-	 */
-	struct qc last = {.head = r->replayed.head, .signatures = r->replayed.signatures64[0]};
-	chain_admits(r, &last, view_after_tc(r), out);
+	retreat_repeat(r, out);
 	chain_seek(r, out);
 	/* Their leader sends them again to those who lack them. */
 	for (uint32_t i = 0; i < r->tree.places_count; i++) {

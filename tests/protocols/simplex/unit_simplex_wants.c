@@ -60,6 +60,16 @@ stale_finalizations_stop_no_fetch(void)
 	CU_ASSERT_NOT_EQUAL(rig.nodes[0].written, 0);
 }
 
+static void
+transferred_state_stands_for_no_filler(void)
+{
+	rig_open(1, false);
+	struct chain *r = (struct chain *)rig.nodes[0].me;
+	const struct qc_head filler = {.view = 9, .height = 4, .digest32 = {1}};
+	chain_restart(r, 4, outbox_open(&rig.nodes[0]));
+	CU_ASSERT_PTR_NOT_NULL(chain_lacks(r, &filler, 200));
+}
+
 static struct block *
 batch_add(struct chain *r, uint64_t view, struct qc_head parent)
 {
@@ -89,9 +99,55 @@ replay_evicts_the_stable_block(void)
 	CU_ASSERT_PTR_NULL(tree_find(&r->tree, r->decided.digest32));
 }
 
+/* Stands for the QC of a block that all its voters have evicted. */
+static struct packet
+lost_certificate(const struct chain *r)
+{
+	struct {
+		struct certificate_head head;
+		uint8_t signatures64[4][SIGNATURE_SIZE];
+	} c = {.head.high = {.view = 1, .height = 1, .digest32 = {1}}};
+	c.head.high.signers = signers_write(PEERS, c.signatures64[3]);
+	for (uint16_t i = 1; i <= 3; i++) {
+		struct message_header h = vote_signed_header(&r->me, CHAIN_VOTE, &c.head.high, i);
+		toy_proof(i, &h, c.signatures64[i - 1], SIGNATURE_SIZE);
+	}
+	const struct draft draft = {
+	    .type = CHAIN_CERTIFICATE, .body_size = sizeof(c) - SIGNATURE_SIZE, .body = &c};
+	return packet_forge(LIAR, draft);
+}
+
+static void
+retreat_to_genesis_outlasts_a_restart(void)
+{
+	rig_open(1, true);
+	const struct chain *r = (const struct chain *)rig.nodes[0].me;
+	const struct chain *peer = (const struct chain *)rig.nodes[1].me;
+	rig.cut_off = replica_bit(0);
+	rig.lossy = 1ULL << CHAIN_PROPOSAL;
+	rig_give(0, lost_certificate(r));
+	rig_request(0xf);
+	for (uint32_t i = 0; i < 256 && peer->view < 3; i++)
+		rig_wait(1);
+	rig.cut_off = replica_bit(LIAR);
+	rig.nodes[1].deaf = rig.nodes[2].deaf = replica_bit(0);
+	for (uint32_t i = 0; i < 1024 && r->given_up <= peer->view; i++)
+		rig_wait(1);
+	CU_ASSERT_FATAL(r->given_up > peer->view && r->high.head.view == 0);
+	rig_start(0, false);
+	rig.lossy = 0;
+	rig.nodes[1].deaf = rig.nodes[2].deaf = 0;
+	rig_request(0x7);
+	for (uint32_t i = 0; i < 4096 && rig.nodes[1].written == 0; i++)
+		rig_wait(1);
+	CU_ASSERT_NOT_EQUAL(rig.nodes[1].written, 0);
+}
+
 static const struct unit_story stories[] = {
+    {"a retreat to genesis outlasts a restart", retreat_to_genesis_outlasts_a_restart},
     {"replay evicts the stable block", replay_evicts_the_stable_block},
     {"stale finalizations stop no fetch", stale_finalizations_stop_no_fetch},
+    {"a transferred state stands for no filler", transferred_state_stands_for_no_filler},
 };
 
 UNIT_MAIN("simplex wants", stories)

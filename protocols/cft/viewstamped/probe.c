@@ -2,7 +2,7 @@
 /* See probe.h. One core. */
 #include "protocols/cft/viewstamped/replica.h"
 
-enum { ASK_TICKS = 4, MISTAKES_MAX = 16 };
+enum { ASK_TICKS = 4, MISTAKES_MAX = 8 };
 
 /* ---- who is alive ------------------------------------------------------------------- */
 
@@ -14,7 +14,7 @@ static void
 mistake_note(struct vr *r, uint16_t peer, const struct vitals_probe *answer)
 {
 	uint64_t heard_ns = max_u64(r->vitals.peers[peer].answered_ns, answer->clock.sent_ns);
-	if (answer->clock.nonce != r->me.config.nonce || heard_ns > r->me.now_ns ||
+	if (answer->clock.nonce != r->me.config.nonce || heard_ns > r->gap.asked_ns ||
 	    vitals_alive_ns(&r->vitals, max_u64(heard_ns, r->woken_ns)) > r->me.now_ns ||
 	    r->me.now_ns - heard_ns > backoff_timeout_ns(&r->backoff, &r->me))
 		return;
@@ -25,11 +25,12 @@ mistake_note(struct vr *r, uint16_t peer, const struct vitals_probe *answer)
 	r->mistakes.longest_ns = max_u64(r->mistakes.longest_ns, r->me.now_ns - heard_ns);
 }
 
-/* Only many views without a commit earn more time, since a dead primary gets it too. */
+/* Only a fetch after many views without a commit gets more time, for the source may be dead. */
 static uint64_t
 trusted_ns(const struct vr *r, uint64_t heard_ns)
 {
-	bool hasty = r->mistakes.count >= MISTAKES_MAX && r->mistakes.committed == r->log.committed;
+	bool hasty = r->take.active && r->mistakes.count >= MISTAKES_MAX &&
+		     r->mistakes.committed == r->log.committed;
 	return vitals_alive_ns(&r->vitals, heard_ns) +
 	       (hasty && heard_ns != 0 ? r->mistakes.longest_ns : 0);
 }

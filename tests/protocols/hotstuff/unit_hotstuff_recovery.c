@@ -189,7 +189,26 @@ timeout_grows_anew_after_a_commit(void)
 	}
 }
 
+/* A silent leader may still be writing, unless its writes outlast the longest timeout. */
+static void
+no_view_waits_for_a_hung_write(void)
+{
+	rig_open(1, true);
+	struct chain *r = (struct chain *)rig.nodes[3].me;
+	uint64_t timeout_ns = r->me.config.view_timeout_ns;
+	uint16_t leader = leader_of(r, r->view);
+	r->backoff.doublings = BACKOFF_DOUBLINGS_MAX;
+	r->heartbeat.late = r->misjudged = replica_bit(leader);
+	r->heartbeat.alive = r->me.everybody & ~r->heartbeat.late;
+	r->working = true;
+	r->heartbeat.disk_ns[leader] = 10 * timeout_ns;
+	CU_ASSERT_EQUAL(pacemaker_deadline(r) - r->timer_ns, 64 * timeout_ns);
+	r->heartbeat.disk_ns[leader] = 75 * timeout_ns;
+	CU_ASSERT_EQUAL(pacemaker_deadline(r) - r->timer_ns, 2 * timeout_ns);
+}
+
 static const struct unit_story stories[] = {
+    {"no view waits for a hung write", no_view_waits_for_a_hung_write},
     {"the timeout grows anew after a commit", timeout_grows_anew_after_a_commit},
     {"damaged copies hide no client", damaged_copies_hide_no_client},
     {"a full pool hides no client", full_pool_hides_no_client},

@@ -15,8 +15,11 @@ mistake_note(struct vr *r, uint16_t peer, const struct vitals_probe *answer)
 {
 	uint64_t heard_ns = max_u64(r->vitals.peers[peer].answered_ns, answer->clock.sent_ns);
 	if (answer->clock.nonce != r->me.config.nonce || heard_ns > r->gap.asked_ns ||
-	    vitals_alive_ns(&r->vitals, max_u64(heard_ns, r->woken_ns)) > r->me.now_ns ||
+	    vitals_alive_ns(&r->vitals, heard_ns) > r->me.now_ns ||
 	    r->me.now_ns - heard_ns > backoff_timeout_ns(&r->backoff, &r->me))
+		return;
+	/* If this replica has not run all the while, the link may not be to blame. */
+	if (r->paused_ns > heard_ns || vr_tick_is_late(r))
 		return;
 	if (r->mistakes.committed != r->log.committed)
 		r->mistakes = (struct vr_mistakes){.committed = r->log.committed};

@@ -342,6 +342,8 @@ vr_repair_tick(struct vr *r, struct outbox *out)
 	r->tick++;
 	if (r->me.config.durable && r->me.now_ns > r->tick_at_ns + r->me.config.view_timeout_ns)
 		r->woken_ns = r->me.now_ns;
+	if (vr_tick_is_late(r))
+		r->paused_ns = r->me.now_ns;
 	r->tick_at_ns = r->me.now_ns + r->tick_ns;
 	requests_look_again(&r->requests);
 	vr_probe_tick(r, out);

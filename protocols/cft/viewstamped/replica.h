@@ -183,6 +183,7 @@ struct vr {
 		uint64_t view;	     /* the last of them */
 		uint64_t longest_ns; /* of those silences */
 	} mistakes;
+	uint64_t paused_ns; /* when a tick was last late */
 	struct backoff backoff;
 	uint64_t credited; /* the last slot that counted as progress for `backoff` */
 	struct {
@@ -393,6 +394,12 @@ static inline bool
 vr_answer_is_queued(const struct vr *r, uint64_t sent_ns)
 {
 	return disk_lag_is_long(&r->vitals.lag, &r->me) && sent_ns >= r->vitals.lag.busy_ns;
+}
+
+static inline bool
+vr_tick_is_late(const struct vr *r)
+{
+	return r->me.now_ns > r->tick_at_ns + r->me.config.view_timeout_ns / 4;
 }
 
 /* ---- view.c ------------------------------------------------------------------------ */

@@ -302,7 +302,7 @@ ancestry_judge(struct sim_node *node, const struct chain *r, bool opened)
 {
 	struct oracle *o = &node->sim->oracle;
 	const struct block *b = tree_find(&r->tree, r->high.head.digest32);
-	while (b != NULL && b->height > r->committed && (b->certified || b->unproven))
+	while (b != NULL && b->height > r->committed && b->certified)
 		b = tree_parent(&r->tree, b);
 	uint64_t view = b != NULL && b->height > r->committed && !opened ? b->view : 0;
 	uint64_t *last = mark_of(o, r->me.config.instance, node->index, MARK_UNJUDGED);

@@ -4,6 +4,8 @@
  */
 #include "protocols/bft/chain/replica.h"
 
+enum { BRANCHES_KEPT = CHAIN_BRANCHES + 1 }; /* with that of a refused QC */
+
 /* Two QCs of one view, two committed blocks of one height: more than f are faulty. */
 static void
 safety_fault(struct chain *r, const char *text, uint64_t view, uint64_t height, struct outbox *out)
@@ -387,9 +389,12 @@ chain_committed_for_all(const struct chain *r)
 static void
 ancestors_certify(struct chain *r, struct block *b, struct outbox *out)
 {
+	bool named = false;
 	for (; b != NULL && b->height > r->committed; b = tree_parent(&r->tree, b)) {
-		if (!b->certified && !b->unproven && RULE(CHAIN_ANCESTORS_UNJUDGED))
+		if (!b->certified && (!b->unproven || named) && RULE(CHAIN_ANCESTORS_UNJUDGED))
 			certify(r, b, out);
+		/* Behind a link the proof needs a record, which chain_is_whole() writes. */
+		named = b->certified && !block_has_link(b);
 	}
 }
 
@@ -500,7 +505,7 @@ chain_prepare(struct chain *r)
 
 /* Executed blocks stay until they are stable: the journal is restated from the tree. */
 static struct tree_keep
-keep_of(const struct chain *r, struct qc_head branches[CHAIN_BRANCHES])
+keep_of(const struct chain *r, struct qc_head branches[BRANCHES_KEPT])
 {
 	branches[0] = r->high.head;
 	branches[1] = r->locked;
@@ -509,14 +514,15 @@ keep_of(const struct chain *r, struct qc_head branches[CHAIN_BRANCHES])
 	memcpy(branches[4].digest32, r->tip32, sizeof(r->tip32));
 	memcpy(branches[5].digest32, r->candidate32, sizeof(r->candidate32));
 	memcpy(branches[6].digest32, r->voted32, sizeof(r->voted32));
+	branches[7] = r->refused;
 	uint64_t stable = RULE(ENGINE_EXECUTED_EVICTED) ? stable_height(r) : r->executed;
 	/* The journal does not tell whether room_force() has evicted a stable block. */
-	for (uint32_t i = 0; r->nonce == 0 && i < CHAIN_BRANCHES; i++) {
+	for (uint32_t i = 0; r->nonce == 0 && i < BRANCHES_KEPT; i++) {
 		const struct block *b = tree_find(&r->tree, branches[i].digest32);
 		if (b != NULL && b->justify.height < stable)
 			branches[i] = (struct qc_head){0};
 	}
-	return (struct tree_keep){stable, branches, CHAIN_BRANCHES, NULL};
+	return (struct tree_keep){stable, branches, BRANCHES_KEPT, NULL};
 }
 
 /* Frees a place for a batch by moving an empty block. False: none can move. */
@@ -537,10 +543,10 @@ compact(struct chain *r, const struct tree_keep *keep)
 static bool
 room_force(struct chain *r, const uint8_t *fetched32, bool batch, uint64_t stable)
 {
-	struct qc_head branches[] = {r->high.head, r->locked, {0}, r->decided};
+	struct qc_head branches[] = {r->high.head, r->locked, {0}, r->refused, r->decided};
 	memcpy(branches[2].digest32, r->voted32, sizeof(r->voted32));
 	const struct tree_keep keep = {
-	    stable, branches, r->decided.height > stable ? 4 : 3, fetched32};
+	    stable, branches, r->decided.height > stable ? 5 : 4, fetched32};
 	chain_follow(r, &r->high.head);
 	return tree_make_room(&r->tree, batch, &keep) || compact(r, &keep);
 }
@@ -561,7 +567,7 @@ room_make(struct chain *r, const struct message_header *h, bool batch, const str
 struct block *
 chain_add(struct chain *r, const struct message *m, const struct proposal *p, struct outbox *out)
 {
-	struct qc_head branches[CHAIN_BRANCHES];
+	struct qc_head branches[BRANCHES_KEPT];
 	struct tree_keep keep = keep_of(r, branches);
 	bool batch = p->batch_size > 0;
 	/* Replay places blocks differently, so the place that was freed may not hold a batch. */
@@ -588,7 +594,7 @@ chain_add(struct chain *r, const struct message *m, const struct proposal *p, st
 void
 chain_sweep(struct chain *r)
 {
-	struct qc_head branches[CHAIN_BRANCHES];
+	struct qc_head branches[BRANCHES_KEPT];
 	uint64_t view = r->view > CHAIN_VIEWS_KEPT ? r->view - CHAIN_VIEWS_KEPT : 0;
 	view = view < r->high.head.view ? view : r->high.head.view;
 	if (r->swept > r->tc.head.view || r->swept == view || !r->whole ||

@@ -8,7 +8,7 @@
  *                  without a body, the last committed block of a restatement
  *     FETCH        a block that a spare replica has not proven; without a body, one that has
  *                  lost its place in the tree
- *     CERTIFICATE  the highest QC, if a TC passed it or no block on disk has it; with seq
+ *     CERTIFICATE  the highest QC, with each TC, or if no block on disk has it; with seq
  *                  QC_RECOVERED, the one that recovery has locked on
  *     TIMEOUT      the highest TC, likewise
  *     FINALIZATION the one that has decided a block, so that others can still get it
@@ -183,7 +183,7 @@ chain_remember_step(struct chain *r, struct outbox *out)
 	if (!awaited && !decided && r->checkpoints.stable == d->stable)
 		return;
 	/* They prove the view that it speaks in: to those who recover, too (recover.c). */
-	if (r->high.head.view > d->high)
+	if (r->high.head.view > d->high || r->tc.head.view > d->tc)
 		certificate_keep(r, QC_HIGHEST, out);
 	if (r->tc.head.view > d->tc)
 		tc_keep_highest(r, out);

@@ -316,6 +316,7 @@ struct chain {
 	uint64_t status_gap;	/* ticks until the next STATUS, where something is missing */
 	uint64_t status_tick;	/* of the last one */
 	uint64_t status_number; /* of the last one in a recovery */
+	struct qc_head refused; /* a QC whose branch is kept while it is fetched; view 0: none */
 	struct want wants[CHAIN_WANTS_MAX + BFT_REPLICAS_MAX]; /* shared, then one per peer */
 	struct peer peers[BFT_REPLICAS_MAX];
 	struct fetcher fetcher;

@@ -13,6 +13,7 @@
 enum {
 	WANT_ROUNDS = 3, /* times that each replica is asked for a block */
 	BLOCKS_PER_FETCH = 8,
+	TURN_TICKS = 4 * CHAIN_TICKS_PER_TIMEOUT, /* for which one peer chooses `refused` */
 	STUCK_TICKS = 4, /* of a view: a quarter of its timeout, at first */
 	STATUS_GAP_MAX = CHAIN_TICKS_PER_TIMEOUT, /* ticks between two STATUS messages */
 	STATUS_GAP_IDLE_MAX = 64,		  /* ... where nothing is missing */
@@ -270,6 +271,9 @@ sync_on_certificate(struct chain *r, const struct message *m, struct outbox *out
 		return;
 	uint64_t view = answer_view(r, &a);
 	if (!chain_admits(r, &a.high, view, out)) {
+		/* Peers take turns, or a liar's branches could always evict the needed one. */
+		if (r->tick / TURN_TICKS % r->me.config.replicas_count == m->header->sender)
+			r->refused = a.high.head;
 		sync_want_of(r, m->header->sender, chain_lacks(r, &a.high.head, view), out);
 		return;
 	}
@@ -614,7 +618,8 @@ sync_tick(struct chain *r, struct outbox *out)
 	laggards_tick(r, moved, out);
 	read_queue_tick(&r->reads, &r->watch, out);
 	r->tick_at_ns = r->me.now_ns + r->tick_ns;
-	r->tick++;
+	if (++r->tick % TURN_TICKS == 0)
+		r->refused = (struct qc_head){0};
 	requests_look_again(&r->requests);
 	signing_tick(&r->signing, &r->requests, moved, out);
 	heartbeat_tick(

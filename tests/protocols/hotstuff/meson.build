@@ -43,7 +43,8 @@ test('hotstuff_interval_of_one', sim_here,
 # Stalls. Each file says what happens.
 foreach name : ['crowded_relay', 'hasty_voter', 'hidden_commit', 'lagging_relay', 'lone_demand',
   'missed_demand', 'slow_disks', 'slow_relay', 'slow_room', 'slow_siblings', 'slow_voter',
-  'young_qc', 'fetched_rivals', 'pinned_rivals', 'woven_rivals', 'unjudged_branch']
+  'young_qc', 'fetched_rivals', 'pinned_rivals', 'woven_rivals', 'unjudged_branch',
+  'unproven_ancestor']
   test('hotstuff_' + name, sim_here, args: ['--replay', files(name + '.schedule')],
     suite: ['sim', 'simulated'], timeout: 300, env: untouched)
 endforeach

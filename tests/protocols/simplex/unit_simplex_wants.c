@@ -143,7 +143,28 @@ retreat_to_genesis_outlasts_a_restart(void)
 	CU_ASSERT_NOT_EQUAL(rig.nodes[1].written, 0);
 }
 
+/* batch_add() stands for a fetch. The liar's rivals come before a peer shows its QC again. */
+static void
+fetched_rivals_starve_no_branch(void)
+{
+	rig_open(1, false);
+	struct chain *r = (struct chain *)rig.nodes[0].me;
+	rig.cut_off = 0xf;
+	r->tc.head.view = 200;
+	r->view = 201;
+	for (; r->tick < 1024 && r->high.head.view == 0; r->tick++) {
+		for (uint8_t view = 1; view <= r->tree.full_count + 1; view++) {
+			const uint8_t digest32[32] = {view};
+			if (tree_find(&r->tree, digest32) == NULL)
+				batch_add(r, view, (struct qc_head){0});
+		}
+		rig_give(0, packet_as(1, lost_certificate(r)));
+	}
+	CU_ASSERT_EQUAL(r->high.head.view, 1);
+}
+
 static const struct unit_story stories[] = {
+    {"fetched rivals starve no branch", fetched_rivals_starve_no_branch},
     {"a retreat to genesis outlasts a restart", retreat_to_genesis_outlasts_a_restart},
     {"replay evicts the stable block", replay_evicts_the_stable_block},
     {"stale finalizations stop no fetch", stale_finalizations_stop_no_fetch},

@@ -84,12 +84,26 @@ sequenced_order(
 	out->sends[out->sends_count - 1].flags |= SEND_FREE;
 }
 
+/* A sequencer to which nobody writes would pass for deaf, and so cut every view short. */
+static void
+sequencer_probe(const struct vr *r, struct outbox *out)
+{
+	bool stuck =
+	    r->log.last > r->log.committed && r->backoff.doublings == BACKOFF_DOUBLINGS_MAX;
+	if (stuck && r->active && r->hooks.sequencer != NULL && r->tick % VR_REMIND_TICKS == 0)
+		sequenced_order(r, sequenced_sequencer(r), (struct sequencer_order){0}, out);
+}
+
 /* A leader needs a sequencer: first one is asked, then all. */
 bool
 sequenced_may_begin(struct vr *r, struct outbox *out)
 {
-	if (!vr_leads(r) || sequenced_of(r)->life != 0)
+	if (!vr_leads(r))
 		return true;
+	if (sequenced_of(r)->life != 0) {
+		sequencer_probe(r, out);
+		return true;
+	}
 	bool again = sequenced_of(r)->asked;
 	sequenced_order(r, again ? sequencers_all(&r->me.config) : sequenced_sequencer(r),
 	    (struct sequencer_order){0}, out);

@@ -352,18 +352,19 @@ chain_is_whole(struct chain *r, const struct block *b, struct outbox *out)
 /*
  * Of the tree's 4K places for batches, K are for what is committed and not yet stable. The rest
  * must hold four branches: those of the highest QC, the lock, the last vote and a fetched block.
+ * The places for empty blocks must hold the same four.
  */
 bool
-chain_takes_batch(const struct chain *r, const struct qc_head *parent, uint64_t committed)
+chain_takes(const struct chain *r, const struct qc_head *parent, bool batch, uint64_t committed)
 {
-	uint64_t batches_max = max_u64(3 * r->interval / 4, 1);
-	uint64_t batches = 0;
-	if (parent->height < committed + batches_max)
+	uint64_t most = batch ? max_u64(3 * r->interval / 4, 1) : CHAIN_EMPTY_MAX;
+	uint64_t alike = 0;
+	if (parent->height < committed + most)
 		return true;
 	const struct block *b = tree_find(&r->tree, parent->digest32);
 	for (; b != NULL && b->height > committed; b = tree_parent(&r->tree, b))
-		batches += b->batch_size > 0;
-	return batches < batches_max;
+		alike += (b->batch_size > 0) == batch && !block_is_filler(b);
+	return alike < most;
 }
 
 /* A QC of an abandoned block may have committed more here. Voters need not have fillers either. */
@@ -538,7 +539,7 @@ compact(struct chain *r, const struct tree_keep *keep)
 
 /*
  * No view may begin here until this block is fetched, and only a new view would release the tip,
- * the candidate or the deciding QC. So those yield: see chain_takes_batch() for what then remains.
+ * the candidate or the deciding QC. So those yield: see chain_takes() for what then remains.
  */
 static bool
 room_force(struct chain *r, const uint8_t *fetched32, bool batch, uint64_t stable)

@@ -6,6 +6,7 @@
 
 /* Heights in which a chain can wait for three good views in a row: so many empty blocks. */
 enum { RESERVE_MIN = 64, RESERVE_PER_REPLICA = 4 };
+static_assert(RESERVE_MIN >= 4 * CHAIN_EMPTY_MAX, "see chain_takes()");
 
 /* ---- memory ---------------------------------------------------------------------------- */
 

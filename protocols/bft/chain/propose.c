@@ -334,7 +334,7 @@ may_fill(const struct chain *r)
 	uint64_t committed = r->failures > 0 ? chain_committed_for_all(r) : r->committed;
 	return height_next(r) <= stable_height(r) + max_u64(2 * r->interval, TAIL_MAX + 1) &&
 	       r->committed - r->executed < r->me.config.window &&
-	       view_takes_requests(r, r->view) && chain_takes_batch(r, &r->high.head, committed);
+	       view_takes_requests(r, r->view) && chain_takes(r, &r->high.head, true, committed);
 }
 
 /*
@@ -503,6 +503,21 @@ propose_deadline(const struct chain *r)
 }
 
 /*
+ * Voters that lack a commit may refuse any other empty block. But if they lack none, only a new
+ * height helps. So while views keep failing, leaders try each for some rotations.
+ */
+bool
+propose_needs_filler(const struct chain *r)
+{
+	uint32_t uncommitted_max = TAIL_MAX + 1 + protocol_table(&r->me.config, SPARE_HEIGHTS);
+	uint32_t turns = r->me.config.replicas_count;
+	if (heights_are_used_up(r) || height_next(r) > r->committed + uncommitted_max)
+		return true;
+	return r->failures > turns && turn_of(r) / turns / COMMIT_VIEWS % 2 == 1 &&
+	       !chain_takes(r, &r->high.head, false, chain_committed_for_all(r));
+}
+
+/*
  * A leader extends the block of its highest QC (PODC'19, figure 5).
  * The own copy comes back with the digest, like everybody's.
  */
@@ -515,9 +530,7 @@ propose_block(struct chain *r, struct outbox *out)
 	bool has_link = justified != NULL && block_is_filler(justified);
 	bool fill = may_fill(r) && !(has_tc && has_link);
 	uint32_t count = fill ? payload_measure(r, &batch_size) : 0;
-	uint32_t uncommitted_max = TAIL_MAX + 1 + protocol_table(&r->me.config, SPARE_HEIGHTS);
-	bool filler = count == 0 && RULE(CHAIN_NO_FILLERS) &&
-		      (heights_are_used_up(r) || height_next(r) > r->committed + uncommitted_max);
+	bool filler = count == 0 && RULE(CHAIN_NO_FILLERS) && propose_needs_filler(r);
 	struct block_head head = {
 	    .view = r->view,
 	    .height = height_next(r) - filler,

@@ -72,21 +72,6 @@ chain_remember_block(struct chain *r, const struct block *b, struct outbox *out)
 		r->on_disk.high = b->justify.view;
 }
 
-/*
- * A block is written only once, so replay must evict none that the tree has kept. It could not
- * tell which those are: it knows neither of sweeps nor when a restated block was last needed.
- * Stable blocks go first in any case.
- */
-void
-chain_remember_displaced(struct chain *r, struct outbox *out)
-{
-	struct displaced *gone = &r->tree.displaced;
-	struct word word = {.type = CHAIN_FETCH, .digest32 = gone->digest32};
-	if (r->me.config.durable && gone->present && gone->parent_height >= stable_height(r))
-		member_keep(&r->me, &word, &(struct kept){.lazily = true}, out);
-	gone->present = false;
-}
-
 static void
 certificate_keep(const struct chain *r, uint64_t which, struct outbox *out)
 {
@@ -100,6 +85,27 @@ certificate_keep(const struct chain *r, uint64_t which, struct outbox *out)
 	};
 	if (qc->head.view != 0)
 		member_keep(&r->me, &word, &kept, out);
+}
+
+/*
+ * A block is written only once, so replay must evict none that the tree has kept. It could not
+ * tell which those are: it knows neither of sweeps nor when a restated block was last needed.
+ * Stable blocks go first in any case.
+ */
+void
+chain_remember_displaced(struct chain *r, struct outbox *out)
+{
+	struct displaced *gone = &r->tree.displaced;
+	struct word word = {.type = CHAIN_FETCH, .digest32 = gone->digest32};
+	if (r->me.config.durable && gone->present && gone->parent_height >= stable_height(r)) {
+		/* It may be of the branch of the journal's highest QC. */
+		if (r->high.head.view > r->on_disk.high) {
+			certificate_keep(r, QC_HIGHEST, out);
+			r->on_disk.high = r->high.head.view;
+		}
+		member_keep(&r->me, &word, &(struct kept){.lazily = true}, out);
+	}
+	gone->present = false;
 }
 
 void

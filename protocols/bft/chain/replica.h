@@ -55,6 +55,7 @@ enum {
 	CHAIN_RELAYS_MAX = 8,	   /* requests handed on in one step */
 	CHAIN_COMPLAINTS_MAX = 16, /* that are heard of one replica, between two checkpoints */
 	CHAIN_VIEWS_KEPT = 8,	   /* proposals of so many views ago may still be of use */
+	CHAIN_EMPTY_MAX = 16,	   /* uncommitted empty blocks of a branch, not counting fillers */
 	CHAIN_BRANCHES = 7,	   /* branches of the tree that are never evicted */
 	CHAIN_FINAL_VIEWS = 16,	   /* whose final votes are counted at the same time */
 	CHAIN_COMPLAINED_MAX = 256,
@@ -500,6 +501,8 @@ uint64_t propose_deadline(const struct chain *r);
 /* Is what this instance has committed waiting for its siblings, and none of them for it? */
 bool propose_leads(const struct chain *r);
 void propose_block(struct chain *r, struct outbox *out);
+/* Must an empty block be a filler now? */
+bool propose_needs_filler(const struct chain *r);
 /* Once more, to who may have missed it. */
 void propose_again(struct chain *r, struct outbox *out);
 void propose_on_request(struct chain *r, const struct message *m, struct outbox *out);
@@ -599,8 +602,9 @@ bool chain_decide(
 void chain_advance(struct chain *r, struct outbox *out);
 /* Is every ancestor here, down to what is committed? Asks for the first that is not. */
 bool chain_is_whole(struct chain *r, const struct block *b, struct outbox *out);
-/* May a block with requests extend `parent`, whose branch is here, if so much is committed? */
-bool chain_takes_batch(const struct chain *r, const struct qc_head *parent, uint64_t committed);
+/* Has `parent` room for a batch, or an empty block that is no filler, given `committed`? */
+bool chain_takes(
+    const struct chain *r, const struct qc_head *parent, bool batch, uint64_t committed);
 /* The height that anybody with the branch of the highest QC has committed, or finds stable. */
 uint64_t chain_committed_for_all(const struct chain *r);
 /* Asks for what is missing of the highest QC's branch, and of what is decided. */

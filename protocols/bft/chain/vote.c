@@ -176,7 +176,7 @@ vote_for_block(struct chain *r, const struct block *b, struct outbox *out)
 	/* All ancestors are here, so whoever makes a QC has somewhere to fetch them from. */
 	if (!chain_link_holds(r, b, out) || !chain_is_whole(r, b, out))
 		return false;
-	if ((b->batch_size > 0 && !chain_takes_batch(r, &b->parent, r->committed)) ||
+	if ((!block_is_filler(b) && !chain_takes(r, &b->parent, b->batch_size > 0, r->committed)) ||
 	    pacemaker_tenure_is_over(r))
 		return false;
 	if (has_lanes(r) && !lanes_vouch(&r->lanes, b->view, cut_of(r, b)))

@@ -207,7 +207,32 @@ no_view_waits_for_a_hung_write(void)
 	CU_ASSERT_EQUAL(pacemaker_deadline(r) - r->timer_ns, 2 * timeout_ns);
 }
 
+/* The leader has committed a branch that shows no commit, so voters may find it full. */
+static void
+fillers_alternate_on_a_full_branch(void)
+{
+	static const uint8_t body[8];
+	rig_open(1, false);
+	struct chain *r = (struct chain *)rig.nodes[0].me;
+	for (uint64_t height = 1; height <= CHAIN_EMPTY_MAX; height++) {
+		const struct message_header h = {.digest = {(uint8_t)height}};
+		const struct message m = {.header = &h, .body = body, .body_size = sizeof(body)};
+		const struct proposal p = {
+		    .head = {.view = 2 * height, .height = height, .justify = r->high.head}};
+		r->high.head = block_name(tree_add(&r->tree, &m, &p));
+	}
+	CU_ASSERT_FALSE(chain_takes(r, &r->high.head, false, 0));
+	r->committed = CHAIN_EMPTY_MAX;
+	for (r->view = 64; r->view < 128; r->view++) {
+		r->failures = 0;
+		CU_ASSERT_FALSE(propose_needs_filler(r));
+		r->failures = 5;
+		CU_ASSERT_EQUAL(propose_needs_filler(r), r->view % 32 >= 16);
+	}
+}
+
 static const struct unit_story stories[] = {
+    {"fillers alternate on a full branch", fillers_alternate_on_a_full_branch},
     {"no view waits for a hung write", no_view_waits_for_a_hung_write},
     {"the timeout grows anew after a commit", timeout_grows_anew_after_a_commit},
     {"damaged copies hide no client", damaged_copies_hide_no_client},

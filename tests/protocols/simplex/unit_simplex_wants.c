@@ -163,7 +163,124 @@ fetched_rivals_starve_no_branch(void)
 	CU_ASSERT_EQUAL(r->high.head.view, 1);
 }
 
+/* Writes a QC's signatures, and a TC that stands for all failed views before `view`. */
+static uint32_t
+entry_forge(const struct qc_head *qc, uint64_t view, uint8_t *to)
+{
+	uint32_t size = 0;
+	for (uint16_t i = 1; i <= 3 && qc->view != 0; i++, size += SIGNATURE_SIZE) {
+		struct message_header h = vote_signed_header(rig.nodes[0].me, CHAIN_VOTE, qc, i);
+		toy_proof(i, &h, to + size, SIGNATURE_SIZE);
+	}
+	const struct tc_head tc = {view - 1, signers_word(PEERS)};
+	memcpy(to + size, &tc, sizeof(tc));
+	size += sizeof(tc);
+	for (uint16_t i = 1; i <= 3; i++, size += sizeof(struct tc_entry)) {
+		const struct draft draft = {.type = CHAIN_TIMEOUT,
+		    .proof = PROVEN_BY(PROOF_SIGNATURE),
+		    .view = tc.view,
+		    .seq = i == LIAR ? qc->view : 0};
+		const struct packet p = packet_forge(i, draft);
+		memcpy(to + size, p.bytes, sizeof(struct tc_entry));
+	}
+	return size;
+}
+
+/* The liar's empty block, which is no filler. `end` becomes its QC. */
+static struct packet
+branch_grow(struct qc_head *end, uint64_t view, uint8_t type)
+{
+	struct {
+		struct block_head head;
+		uint8_t rest[1024];
+	} b = {.head = {.view = view, .height = end->height + 1, .justify = *end, .has_tc = 1}};
+	uint32_t size = (uint32_t)sizeof(b.head) + entry_forge(end, view, b.rest);
+	*end =
+	    (struct qc_head){.view = view, .height = b.head.height, .signers = signers_word(PEERS)};
+	digest_of((const uint8_t *)&b, size, end->digest32);
+	const struct draft draft = {.type = type,
+	    .proof = type == CHAIN_BLOCK ? PROVEN_BY(PROOF_NONE) : 0,
+	    .body_size = size,
+	    .view = view,
+	    .seq = end->height,
+	    .digest32 = end->digest32,
+	    .body = &b};
+	return packet_forge(LIAR, draft);
+}
+
+static void
+service_expect(void)
+{
+	rig.cut_off = replica_bit(LIAR);
+	for (uint32_t i = 0; i < 256 && rig.nodes[1].written == 0; i++) {
+		rig_request(0x7);
+		rig_wait(64);
+	}
+	CU_ASSERT_NOT_EQUAL(rig.nodes[1].written, 0);
+}
+
+/* A QC is forged only once replicas 1 and 2 have voted. Replica 0 sees the short branch alone. */
+static void
+empty_rivals_leave_room(void)
+{
+	rig_open(1, false);
+	const struct chain *y = (const struct chain *)rig.nodes[1].me;
+	const struct chain *z = (const struct chain *)rig.nodes[2].me;
+	struct qc_head ends[2] = {{0}};
+	rig.cut_off = 0xf;
+	for (uint64_t turn = 0; ends[1].height < height_max(y); turn++) {
+		uint64_t view = 4 * turn + LIAR;
+		uint16_t branch = turn % 2 == 1 || ends[0].height == 24;
+		const struct packet p = branch_grow(&ends[branch], view, CHAIN_PROPOSAL);
+		for (uint16_t to = branch; to < LIAR; to++)
+			rig_give(to, p);
+		if (y->voted != view || z->voted != view)
+			break;
+	}
+	CU_ASSERT(ends[1].height > 8);
+	service_expect();
+}
+
+static void
+certificate_show(uint16_t to, struct qc_head qc, uint64_t view)
+{
+	struct {
+		struct certificate_head head;
+		uint8_t rest[1024];
+	} c = {.head = {.has_tc = 1, .high = qc}};
+	uint32_t size = (uint32_t)sizeof(c.head) + entry_forge(&qc, view, c.rest);
+	const struct draft draft = {.type = CHAIN_CERTIFICATE, .body_size = size, .body = &c};
+	rig_give(to, packet_forge(LIAR, draft));
+}
+
+/* The blocks stand for some that their voters have evicted. */
+static void
+journalled_qc_keeps_its_branch(void)
+{
+	rig_open(1, true);
+	const struct chain *r = (const struct chain *)rig.nodes[0].me;
+	rig.cut_off = 0xf;
+	certificate_show(1, (struct qc_head){0}, 200);
+	certificate_show(2, (struct qc_head){0}, 200);
+	for (uint64_t view = 4; view <= 6; view++) {
+		struct qc_head qc = {0};
+		const struct packet block = branch_grow(&qc, view, CHAIN_BLOCK);
+		certificate_show(0, qc, 201);
+		rig_give(0, block);
+		certificate_show(0, qc, 201);
+		rig_request(0x7);
+		rig_wait(40);
+		CU_ASSERT_FATAL(r->high.head.view == view && r->given_up == 201);
+	}
+	rig_start(0, false);
+	r = (const struct chain *)rig.nodes[0].me;
+	CU_ASSERT_PTR_NULL(chain_lacks(r, &r->high.head, r->view));
+	service_expect();
+}
+
 static const struct unit_story stories[] = {
+    {"a journalled QC keeps its branch", journalled_qc_keeps_its_branch},
+    {"empty rivals leave room", empty_rivals_leave_room},
     {"fetched rivals starve no branch", fetched_rivals_starve_no_branch},
     {"a retreat to genesis outlasts a restart", retreat_to_genesis_outlasts_a_restart},
     {"replay evicts the stable block", replay_evicts_the_stable_block},

@@ -341,6 +341,9 @@ gauges_report(const struct chain *r)
 	uint64_t stable = min_u64(stable_height(r), height);
 	if (r->whole && r->tip_height >= height)
 		novelty_gauge("certified blocks above the commit", height - r->committed, 0);
+	if (r->failures > 0)
+		novelty_gauge("commits that the branch does not show",
+		    r->committed - min_u64(r->committed, chain_committed_for_all(r)), 0);
 	uint32_t wants = 0;
 	for (uint32_t i = 0; i < CHAIN_WANTS_MAX; i++)
 		wants += r->wants[i].height != 0;

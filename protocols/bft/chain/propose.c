@@ -346,13 +346,13 @@ tail_waits(const struct chain *r, bool helps)
 {
 	if (helps && is_awaited(r) && !r->me.config.stable_leader)
 		return true;
-	/* Fillers add nothing for siblings, but whoever timed out may have missed the last commit.
-	 */
+	/* Whoever timed out may have missed the last commit, and needs good views in a row. */
+	bool recent = r->tc.head.view != 0 && r->view < view_after_tc(r) + COMMIT_VIEWS;
+	/* Fillers add nothing for siblings. */
 	if (heights_are_used_up(r))
-		return r->high.head.height > r->committed ||
-		       (r->tc.head.view != 0 &&
-			   r->view <
-			       chain_view_after(&r->me.config, r->tc.head.view) + COMMIT_VIEWS);
+		return r->high.head.height > r->committed || recent;
+	if (recent && chain_committed_for_all(r) < r->committed)
+		return true;
 	return r->filled > 0 || r->frontier > r->committed || !entered_by_qc(r);
 }
 
@@ -412,6 +412,10 @@ static bool
 waits_for_room(const struct chain *r)
 {
 	if (r->me.config.stable_leader || !propose_leads(r) || r->requests.pool.unordered == 0)
+		return false;
+	/* No room comes of a commit that only this replica knows. */
+	if (r->view > r->decided.view + 2ULL * r->me.config.replicas_count &&
+	    chain_committed_for_all(r) < r->committed)
 		return false;
 	uint64_t wait_ns = CHAIN_VIEWS_PER_REQUEST * r->me.config.view_timeout_ns;
 	return r->me.now_ns - requests_oldest_ns(&r->requests) >= wait_ns;

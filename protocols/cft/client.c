@@ -255,6 +255,14 @@ dispute(struct client *c, uint32_t index, uint16_t replica, uint64_t now_ns, str
 	ask(c, index, c->sent[index], leader, out);
 }
 
+/* A result came before its quorum, and was too large to keep. No further reply will bring it. */
+static void
+result_refetch(struct client *c, uint32_t index, uint64_t now_ns)
+{
+	if ((c->sent[index] & SENT_AGAIN) == 0)
+		client_slots_hurry(&c->ops, index, now_ns + c->ops.config.retry_ns);
+}
+
 static inline __attribute__((always_inline)) void
 on_reply(struct client *c, const struct event *event, bool sequenced, struct outbox *out)
 {
@@ -268,6 +276,8 @@ on_reply(struct client *c, const struct event *event, bool sequenced, struct out
 	if (sequenced && !lost && !is_answered(c, index, m, &answer)) {
 		if (c->speculative)
 			dispute(c, index, m->header->sender, event->now_ns, out);
+		else if (m->body_size > sizeof(struct cft_mark) + c->matches.room_each)
+			result_refetch(c, index, event->now_ns);
 		return;
 	}
 	if (sequenced && c->credit < c->ops.config.slots_count)

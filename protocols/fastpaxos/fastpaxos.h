@@ -127,7 +127,7 @@ fastpaxos_fits(const struct vr *r, uint64_t seq)
 static inline uint64_t
 fastpaxos_patience_ns(const struct vr *r)
 {
-	if (disk_lag_is_long(&r->vitals.lag, &r->me))
+	if (vr_repeats_pile_up(r))
 		return r->me.config.view_timeout_ns;
 	return r->tick_ns / FASTPAXOS_WAIT_PART + r->me.config.round_trip_ns;
 }

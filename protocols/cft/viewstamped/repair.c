@@ -347,7 +347,7 @@ vr_repair_tick(struct vr *r, struct outbox *out)
 	r->tick_at_ns = r->me.now_ns + r->tick_ns;
 	requests_look_again(&r->requests);
 	vr_probe_tick(r, out);
-	if (disk_lag_is_long(&r->vitals.lag, &r->me) && r->tick % VR_TICKS_PER_TIMEOUT != 0)
+	if (vr_repeats_pile_up(r) && r->tick % VR_TICKS_PER_TIMEOUT != 0)
 		return;
 	remind(r, out);
 	r->say_due |= r->lost || !r->active || r->wanted > r->me.view;

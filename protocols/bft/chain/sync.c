@@ -47,8 +47,11 @@ status_send(struct chain *r, struct outbox *out)
 	uint64_t floor = is_awaited(r) ? r->floor : 0;
 	/* Its recovery may wait for a checkpoint whose commit it alone knows. More blocks spread
 	 * that. */
-	if (floor == 0 && r->still_ticks >= STUCK_TICKS &&
-	    r->checkpoints.former >= r->checkpoints.stable_seen.seq + r->interval)
+	bool unstable = r->checkpoints.former >= r->checkpoints.stable_seen.seq + r->interval;
+	/* Lanes need that checkpoint sooner: it makes the room to order `floor_height`. */
+	bool cramped = r->floor_height > r->delivered &&
+		       r->lanes.end.seq >= r->checkpoints.stable_seen.seq + 2 * r->interval;
+	if (floor == 0 && r->still_ticks >= STUCK_TICKS && (unstable || cramped))
 		floor = r->view;
 	/* With lanes it needs a commit, too: see has_batches(). */
 	if (floor == 0 && has_lanes(r) && r->decided.view < r->floor)

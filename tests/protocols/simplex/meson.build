@@ -4,3 +4,5 @@ protocol_mutants += {'mutants_simplex': files('unit_mutants_simplex.c')}
 protocol_units += {'simplex_wants': files('unit_simplex_wants.c')}
 attacked_modes += ['simplex']
 protocol_scenarios += {'simplex_recovery': files('unit_simplex_recovery.c')}
+test('simplex_lone_recovery', sim_here, args: ['--replay', files('lone_recovery.schedule')],
+  suite: ['sim', 'simulated'], timeout: 300, env: untouched)

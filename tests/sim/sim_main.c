@@ -618,8 +618,12 @@ replay_load(struct command *c)
 		if (strncmp(line, "arguments ", 10) == 0)
 			any = replay_words(c, line + 10);
 		else if (line[0] != '#' && line[0] != '\n' &&
-			 schedule_read_line(&c->schedule, line) == 0)
-			fprintf(stderr, "oskr-sim: %s: not understood: %s", path, line);
+			 schedule_read_line(&c->schedule, line) == 0) {
+			fprintf(
+			    stderr, "oskr-sim: %s: correct or remove this line: %s", path, line);
+			fclose(file);
+			return false;
+		}
 	}
 	fclose(file);
 	if (c->config.draws == DRAWS_FIRST && c->config.operations == 0)

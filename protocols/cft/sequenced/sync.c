@@ -25,8 +25,7 @@ sequenced_sync_ns(const struct vr *r, uint64_t latest_ns)
 	if (r->log.last == r->log.committed && r->told == r->log.committed)
 		return latest_ns;
 	uint64_t usual_ns = s->synced_ns + r->tick_ns / SYNC_PART;
-	/* When views keep failing, repeats may be what crowds the entries out. Ticks repeat, too.
-	 */
+	/* When views keep failing, repeats may crowd the entries out. Ticks repeat, too. */
 	bool repeats = s->synced == r->log.last && r->told == r->log.committed;
 	if (disk_lag_is_long(&r->vitals.lag, &r->me) ||
 	    (repeats && r->backoff.doublings == BACKOFF_DOUBLINGS_MAX))

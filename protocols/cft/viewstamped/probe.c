@@ -85,8 +85,10 @@ vr_probe_on_message(struct vr *r, const struct event *event, struct outbox *out)
 	    .leads = r->active && vr_leads(r), .fit = is_fit(r) && !outdated};
 	switch (probe.kind) {
 	case PROBE_KEPT:
-		if (probe.value == r->apply.fetching)
+		if (probe.value == r->apply.fetching) {
 			r->confirmed_ns = r->me.now_ns;
+			r->unconfirmed = 0;
+		}
 		if (probe.value == r->cancelled) {
 			r->cancelled = 0;
 			r->premature++;

@@ -8,6 +8,7 @@
 
 enum {
 	ORPHAN_TIMEOUTS = 4, /* until a transfer is cancelled whose state nobody confirms */
+	ORPHAN_ASKS = 3,     /* unanswered ones before that, since repeats may be rare */
 	FETCH_AHEAD = 2,     /* in word_note.ask: one numbered request, wherever it lies */
 };
 
@@ -197,6 +198,7 @@ transfer_to(struct vr *r, const struct message *m, struct outbox *out)
 		    &r->apply, m->header->seq, m->body_size > 0 ? m->body : m->header->digest, out);
 	VR_HOOK(r->hooks.on_transfer, r, m, out);
 	r->confirmed_ns = r->me.now_ns;
+	r->unconfirmed = 0;
 }
 
 /*
@@ -230,7 +232,9 @@ transfer_tick(struct vr *r, struct outbox *out)
 {
 	uint32_t timeouts = max_u32(vr_view_is_doubted(r) ? 1 : ORPHAN_TIMEOUTS, r->premature);
 	uint64_t wait_ns = timeouts * r->me.config.view_timeout_ns;
-	if (r->me.now_ns - r->confirmed_ns < wait_ns || r->stranded || !RULE(VR_TRANSFER_ENDLESS)) {
+	bool hopes = r->me.now_ns - r->confirmed_ns < wait_ns || r->unconfirmed < ORPHAN_ASKS;
+	if (hopes || r->stranded || !RULE(VR_TRANSFER_ENDLESS)) {
+		r->unconfirmed++;
 		uint64_t seq = (r->stranded ? r->apply.fetching : r->log.committed) + 1;
 		fetch_say(r, (struct progress_range){seq, 0}, r->me.everybody, out);
 		return;

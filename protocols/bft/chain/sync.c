@@ -33,6 +33,13 @@ struct answer {
 
 /* ---- STATUS ------------------------------------------------------------------------ */
 
+/* Others may be refusing its TIMEOUT. It then asks as if it had yet to enter the view. */
+static bool
+is_stranded(const struct chain *r)
+{
+	return r->given_up >= r->view && chain_lacks(r, &r->high.head, r->view) != NULL;
+}
+
 static void
 status_send(struct chain *r, struct outbox *out)
 {
@@ -60,7 +67,7 @@ status_send(struct chain *r, struct outbox *out)
 	struct draft draft = {
 	    .type = CHAIN_STATUS,
 	    .body_size = sizeof(status),
-	    .view = r->view,
+	    .view = r->view - is_stranded(r),
 	    .seq = r->silent ? floor : delivered,
 	    .flags = SEND_FREE,
 	    .body = &status,
@@ -235,10 +242,13 @@ answer_read(const struct chain *r, const struct message *m, struct answer *a)
 	return qc_read(&r->me, &reader, &a->deciding) && reader.left == 0;
 }
 
-/* The view that its TC leads to; 0 without one. */
+/* The view that its TC leads to, or its rival of the highest QC; else 0. */
 static uint64_t
 answer_view(const struct chain *r, const struct answer *a)
 {
+	const struct qc_head *high = &r->high.head;
+	if (!a->head.has_tc && a->high.head.view == high->view && !qc_equal(&a->high.head, high))
+		return high->view + 1;
 	return a->head.has_tc ? chain_view_after(&r->me.config, a->tc.head.view) : 0;
 }
 
@@ -246,7 +256,7 @@ answer_view(const struct chain *r, const struct answer *a)
 static bool
 answer_is_news(const struct chain *r, const struct answer *a)
 {
-	if (r->silent || a->high.head.view > r->high.head.view)
+	if (r->silent || a->high.head.view > r->high.head.view || is_stranded(r))
 		return true;
 	if (a->head.has_tc == 1 && a->tc.head.view > r->tc.head.view)
 		return true;

@@ -146,17 +146,19 @@ static void
 candidate_readmit(struct chain *r, struct outbox *out)
 {
 	const struct block *b = tree_find(&r->tree, r->candidate32);
-	if (b == NULL || b->unproven || b->justify.view <= r->high.head.view)
+	if (b == NULL || b->unproven || b->justify.view < r->high.head.view ||
+	    qc_equal(&b->justify, &r->high.head))
 		return;
 	const struct qc qc = tree_justify(&r->tree, b);
-	if (chain_admits(r, &qc, 0, out))
+	/* A rival of the same view replaces a QC that has no branch here. */
+	if (chain_admits(r, &qc, qc.head.view == r->high.head.view ? r->view : 0, out))
 		chain_on_qc(r, &qc, out);
 }
 
 void
 vote_try(struct chain *r, struct outbox *out)
 {
-	if (r->candidate == r->view && !entered_by_qc(r))
+	if (r->candidate == r->view && (!entered_by_qc(r) || r->stuck_ticks > 0))
 		candidate_readmit(r, out);
 	if (recover_is_done(r, out) && !r->broken)
 		r->rules->vote(r, out);

@@ -90,14 +90,14 @@ certificate_keep(const struct chain *r, uint64_t which, struct outbox *out)
 /*
  * A block is written only once, so replay must evict none that the tree has kept. It could not
  * tell which those are: it knows neither of sweeps nor when a restated block was last needed.
- * Stable blocks go first in any case.
+ * Blocks below the stable one go first in any case. That one may have rivals, and laggards need it.
  */
 void
 chain_remember_displaced(struct chain *r, struct outbox *out)
 {
 	struct displaced *gone = &r->tree.displaced;
 	struct word word = {.type = CHAIN_FETCH, .digest32 = gone->digest32};
-	if (r->me.config.durable && gone->present && gone->parent_height >= stable_height(r)) {
+	if (r->me.config.durable && gone->present && gone->parent_height + 1 >= stable_height(r)) {
 		/* It may be of the branch of the journal's highest QC. */
 		if (r->high.head.view > r->on_disk.high) {
 			certificate_keep(r, QC_HIGHEST, out);

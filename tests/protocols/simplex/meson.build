@@ -6,3 +6,5 @@ attacked_modes += ['simplex']
 protocol_scenarios += {'simplex_recovery': files('unit_simplex_recovery.c')}
 test('simplex_lone_recovery', sim_here, args: ['--replay', files('lone_recovery.schedule')],
   suite: ['sim', 'simulated'], timeout: 300, env: untouched)
+test('simplex_stable_rival', sim_here, args: ['--replay', files('stable_rival.schedule')],
+  suite: ['sim', 'simulated'], timeout: 300, env: untouched)

@@ -42,6 +42,9 @@ def bad_options_are_refused(folder: str) -> None:
     for words in ("--seconds 1", "--search --faults loss", "--search --transport", "--search -f 6",
                   "--search --twins 9", "--search --phases x"):
         assert run(folder, "-m pbft " + words, 2).count("\n") == 1
+    typo = "arguments -m vr\nfault power start 0 end 1 from 1 to 0 amount 0\n"
+    Path(folder, "typo").write_text(typo, "utf-8")
+    assert "correct or remove" in run(folder, "--replay typo", 2)
 
 
 if __name__ == "__main__":

@@ -211,12 +211,19 @@ vr_repair_on_checkpoint(struct vr *r, const struct message *m, struct outbox *ou
 {
 	const struct message_header *h = m->header;
 	bool stranded = r->stranded;
-	bool doubtful = r->me.now_ns - r->confirmed_ns > r->me.config.view_timeout_ns / 2;
+	/* A peer that lags itself answers every question with an older state. */
+	bool retreats = r->apply.moving && h->seq < r->apply.fetching;
+	uint64_t timeout_ns = r->me.config.view_timeout_ns;
+	uint64_t wait_ns = timeout_ns / 2 + (retreats ? r->premature * timeout_ns : 0);
+	bool doubtful = r->me.now_ns - r->confirmed_ns > wait_ns &&
+			(!retreats || r->unconfirmed >= ORPHAN_ASKS);
 	bool gone = h->seq > r->apply.fetching + r->interval ||
 		    (doubtful && RULE(VR_TRANSFER_ENDLESS)) || (stranded && r->apply.fetching == 0);
 	if (h->view != r->me.view || !(stranded || h->seq > r->log.committed) ||
 	    (r->apply.moving && !gone))
 		return;
+	if (retreats)
+		r->cancelled = r->apply.fetching;
 	transfer_to(r, m, out);
 	r->apply.pace.misses++;
 	r->figures.transfers++;
@@ -351,8 +358,12 @@ vr_repair_tick(struct vr *r, struct outbox *out)
 	r->tick_at_ns = r->me.now_ns + r->tick_ns;
 	requests_look_again(&r->requests);
 	vr_probe_tick(r, out);
-	if (vr_repeats_pile_up(r) && r->tick % VR_TICKS_PER_TIMEOUT != 0)
+	if (vr_repeats_pile_up(r) && r->tick % VR_TICKS_PER_TIMEOUT != 0) {
+		/* A transfer's deadlines, and the primary's pacing, need frequent questions. */
+		if (r->apply.moving && r->undoing == 0 && r->tick % VR_REMIND_TICKS == 0)
+			transfer_tick(r, out);
 		return;
+	}
 	remind(r, out);
 	r->say_due |= r->lost || !r->active || r->wanted > r->me.view;
 	if (r->active && vr_leads(r))

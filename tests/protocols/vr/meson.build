@@ -20,7 +20,8 @@ if once and store_built
     args: [meson.project_build_root(), shifted_clock, 'unreplicated', 'vr'],
     suite: 'e2e', timeout: 300, env: untouched)
 endif
-foreach name : ['deposed', 'rare_complaints', 'staggered', 'idle_laggard', 'unasked_transfer']
+foreach name : ['deposed', 'rare_complaints', 'staggered', 'idle_laggard', 'unasked_transfer',
+  'older_offer']
   test('vr_' + name, sim_here, args: ['--replay', files(name + '.schedule')],
     suite: ['sim', 'simulated'], timeout: 300, env: untouched)
 endforeach

@@ -31,6 +31,7 @@
 enum {
 	STARVED_TIMEOUTS = 2,
 	STARVED_ROTATIONS = 3,
+	PATIENT_ROTATIONS = 3, /* of failures, until an own timeout may count as hasty */
 	PACES_PER_TIMEOUT = 4, /* usual views that a timeout must span, or any failure doubles it */
 	PACES_PER_SUSPECT = 4, /* what a suspect's view may take: so many usual ones, ... */
 	SUSPECTS_PART_MIN = 256, /* ... and no less than this part of a timeout */
@@ -172,6 +173,15 @@ time_had(const struct chain *r, uint64_t view)
 	return had < r->me.now_ns ? had : r->me.now_ns;
 }
 
+/* This leader's view has failed, perhaps only because it was still writing. */
+static void
+haste_note(struct chain *r, uint16_t leader)
+{
+	if (r->backoff.doublings == BACKOFF_DOUBLINGS_MAX && !has_final_votes(r) &&
+	    !r->me.config.stable_leader)
+		r->cut_short |= r->heartbeat.late & replica_bit(leader);
+}
+
 /* Whose last view failed may be silent: see propose.c for what follows from that. */
 static void
 suspect(struct chain *r, uint64_t view)
@@ -180,9 +190,7 @@ suspect(struct chain *r, uint64_t view)
 	if (r->high.head.view >= view)
 		return;
 	r->laggards.failures[leader]++;
-	if (r->backoff.doublings == BACKOFF_DOUBLINGS_MAX && !has_final_votes(r) &&
-	    !r->me.config.stable_leader)
-		r->cut_short |= r->heartbeat.late & replica_bit(leader);
+	haste_note(r, leader);
 	r->suspects |= replica_bit(leader);
 	replica_set absent = 0;
 	for (uint32_t i = 0; i < r->me.config.replicas_count; i++)
@@ -560,6 +568,9 @@ pacemaker_give_up(struct chain *r, const char *cause, struct outbox *out)
 {
 	check(!r->silent);
 	if (r->given_up < r->view) {
+		/* The TC may need its TIMEOUT, and so come only once it is heard again. */
+		if (r->failures > PATIENT_ROTATIONS * (uint32_t)r->me.config.replicas_count)
+			haste_note(r, leader_of(r, r->view));
 		r->figures.timeouts++;
 		outbox_note(out, cause, r->view, leader_of(r, r->view), r->committed);
 	}

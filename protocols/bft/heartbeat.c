@@ -25,6 +25,7 @@ enum {
 	SLOW_PART = 32,	      /* a write within this part of the view timeout is never slow */
 	SLOW_FACTOR = 8,      /* a slow write takes so many times as long as the others' */
 	SLOW_SAMPLES = 16,    /* slow writes in a row that make a slow disk */
+	RESETS_MAX = 4,	      /* of a peer's gaps, while timeouts stay long */
 };
 
 void
@@ -132,7 +133,7 @@ beat_is_current(struct heartbeat *h, const struct message_header *header)
 		h->newest_until_ns[from] = me->now_ns + silence_explained_ns(h, disk_ns);
 		return true;
 	}
-	if (me->now_ns < h->newest_until_ns[from])
+	if (me->now_ns < h->newest_until_ns[from] + gaps_ns(&h->gaps[from]))
 		return false;
 	if (h->disk_ns[from] > me->config.view_timeout_ns / SILENCE_WRITES)
 		h->rewound |= replica_bit(from);
@@ -159,6 +160,29 @@ sender_is_unable(const struct heartbeat *h, const struct message_header *header)
 	return deaf || (header->view & FLAG_UNABLE) != 0;
 }
 
+static void
+gaps_update(struct heartbeat *h, const struct message_header *header)
+{
+	const struct member *me = h->me;
+	uint16_t from = header->sender;
+	struct gaps *g = &h->gaps[from];
+	uint32_t count = g->count;
+	if (!h->expects) {
+		*g = (struct gaps){0};
+		h->resets[from] = 0;
+		return;
+	}
+	/* A liar can make the link seem steady for a while, by forwarding heartbeats. */
+	if (h->resets[from] == RESETS_MAX)
+		g->ended_ns = me->now_ns;
+	/* Silence that the sender's disk explains is no gap. A replay may tell of a slower disk. */
+	bool old = header->view >> NUMBER_SHIFT < h->newest[from];
+	uint64_t disk_ns = old ? min_u64(header->seq, h->disk_ns[from]) : header->seq;
+	bool wrote = (me->now_ns - h->heard_ns[from]) / SILENCE_WRITES < disk_ns;
+	gaps_note(g, me, wrote ? me->now_ns : h->heard_ns[from]);
+	h->resets[from] += g->count < count;
+}
+
 void
 heartbeat_on_message(
     struct heartbeat *h, const struct message *m, bool recovering, struct outbox *out)
@@ -176,13 +200,7 @@ heartbeat_on_message(
 		h->beating_ns = h->me->now_ns;
 	h->heard |= bit;
 	h->late &= ~bit;
-	/* Silence that the sender's disk explains is no gap of the link. */
-	uint64_t heard_ns = h->heard_ns[header->sender];
-	bool wrote = (h->me->now_ns - heard_ns) / SILENCE_WRITES < header->seq;
-	if (h->expects)
-		gaps_note(&h->gaps[header->sender], h->me, wrote ? h->me->now_ns : heard_ns);
-	else
-		h->gaps[header->sender] = (struct gaps){0};
+	gaps_update(h, header);
 	h->heard_ns[header->sender] = h->me->now_ns;
 	h->disk_ns[header->sender] = header->seq;
 	h->alive = sender_is_unable(h, header) ? h->alive & ~bit : h->alive | bit;

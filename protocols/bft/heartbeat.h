@@ -47,6 +47,7 @@ struct heartbeat {
 	uint64_t heard_ns[BFT_REPLICAS_MAX];
 	uint64_t disk_ns[BFT_REPLICAS_MAX]; /* the last sample of each replica */
 	struct gaps gaps[BFT_REPLICAS_MAX];
+	uint32_t resets[BFT_REPLICAS_MAX]; /* of those, since `expects` was set */
 	struct resignation resignation;
 	uint64_t oldest_ns;   /* when the oldest waiting request came, as of the last batch */
 	uint32_t passes;      /* views that have made progress without it */

@@ -208,6 +208,19 @@ repair_can_wait(struct pbft *r)
 	return reorder_tick(&r->me, r->executed, view_change_waits(r) || r->heard > r->executed);
 }
 
+/* True: it has used the step's large message. Every second tick leaves that to order_repeat(). */
+static bool
+oldest_relay(struct pbft *r, struct outbox *out)
+{
+	const struct pool *pool = &r->requests.pool;
+	uint32_t large_count = out->large_count;
+	if (requests_spread(&r->requests, out))
+		return true;
+	bool large = pool->first != 0 && pool->cells[pool->first - 1].size > ENVELOPE_SIZE_MIN;
+	requests_remind(&r->requests, large && r->tick % 2 == 0 ? 0 : replica_orderer(r), out);
+	return out->large_count != large_count;
+}
+
 /* Once a tick: is something wrong, and what can be done about it? */
 void
 status_tick(struct pbft *r, struct outbox *out)
@@ -218,9 +231,7 @@ status_tick(struct pbft *r, struct outbox *out)
 	r->tick_at_ns = tick_next_ns(r);
 	r->tick++;
 	requests_look_again(&r->requests);
-	bool spread = requests_spread(&r->requests, out);
-	if (!spread)
-		requests_remind(&r->requests, replica_orderer(r), out);
+	bool spread = oldest_relay(r, out);
 	bool moved = r->executed != r->tick_executed || r->committed != r->tick_committed;
 	bool patient = repair_can_wait(r);
 	bool needed = r->silent || !r->active || r->checkpoints.moving ||

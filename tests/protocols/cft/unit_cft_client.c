@@ -163,7 +163,34 @@ differing_replies_end_the_backoff(void)
 	rig_close(client);
 }
 
+/* A slow first answer has made the client patient. The next result overtakes its quorum. */
+static void
+unkept_result_is_soon_asked_for(void)
+{
+	const struct cft_mark marks[] = {{.slot = 0}, {.slot = 5}};
+	struct protocol_config config = defaults;
+	uint64_t now_ns = 16 * config.retry_ns;
+	config.replicas_count = 3;
+	config.sequencers_count = 1;
+	config.slot_first = 10;
+	config.result_size_max = 8;
+	rig_open(client, &nopaxos_client, &config);
+	for (uint32_t i = 0; i < 2; i++) {
+		ask(FIRST_SLOT, false, i * now_ns);
+		struct message_header *h =
+		    incoming(client, MESSAGE_REPLY, PROOF_MAC, sizeof(marks[i]) + 16);
+		h->instance = FIRST_SLOT;
+		h->seq = 1 + i;
+		memcpy(h + 1, &marks[i], sizeof(marks[i]));
+		CU_ASSERT_EQUAL(arrive(client, now_ns), VERDICT_STEP);
+	}
+	client->out.sends_count = 0;
+	CU_ASSERT(wait() <= now_ns + 2 * config.retry_ns);
+	rig_close(client);
+}
+
 static const struct unit_story stories[] = {
+    {"an unkept result is soon asked for", unkept_result_is_soon_asked_for},
     {"differing replies end the backoff", differing_replies_end_the_backoff},
     {"a refused read is ordered at once", a_refused_read_is_ordered_at_once},
     {"the primary is asked", the_primary_is_asked},

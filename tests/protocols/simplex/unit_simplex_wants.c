@@ -278,7 +278,34 @@ journalled_qc_keeps_its_branch(void)
 	service_expect();
 }
 
+/* As after a retreat, the candidate extends a missing block above the highest QC. */
+static void
+fetch_restores_the_candidates_branch(void)
+{
+	rig_open(1, false);
+	struct chain *r = (struct chain *)rig.nodes[0].me;
+	struct qc_head end = {0};
+	struct proposal p;
+	rig.cut_off = 0xf;
+	certificate_show(0, end, 7);
+	const struct packet parent = branch_grow(&end, 5, CHAIN_BLOCK);
+	const struct packet child = branch_grow(&end, 7, CHAIN_BLOCK);
+	const struct message m = {.header = &child.header,
+	    .body = child.bytes + sizeof(child.header),
+	    .body_size = child.header.size - (uint32_t)sizeof(child.header)};
+	CU_ASSERT_FATAL(block_read(&r->me, &m, &p));
+	struct outbox *out = outbox_open(&rig.nodes[0]);
+	struct block *b = chain_add(r, &m, &p, out);
+	b->vouched = true;
+	propose_accepted(r, b, out);
+	rig_wait(1);
+	CU_ASSERT(!r->whole && r->voted == 0);
+	rig_give(0, parent);
+	CU_ASSERT(r->whole && r->voted == 7 && r->high.head.view == 5);
+}
+
 static const struct unit_story stories[] = {
+    {"a fetch restores the candidate's branch", fetch_restores_the_candidates_branch},
     {"a journalled QC keeps its branch", journalled_qc_keeps_its_branch},
     {"empty rivals leave room", empty_rivals_leave_room},
     {"fetched rivals starve no branch", fetched_rivals_starve_no_branch},

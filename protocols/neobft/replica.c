@@ -155,6 +155,12 @@ on_status(struct neobft *r, const struct message *m, struct outbox *out)
 	if (disk_lag_is_long(&r->lag, &r->me) &&
 	    r->me.now_ns - p->answered_ns < r->me.config.view_timeout_ns)
 		return;
+	/* The answers to a burst of equal questions would crowd out those of other replicas. */
+	bool repeated = standing.rank == p->asked_rank && standing.stable == p->asked_stable;
+	if (repeated && r->me.now_ns - p->answered_ns < r->tick_ns / 16)
+		return;
+	p->asked_rank = standing.rank;
+	p->asked_stable = standing.stable;
 	p->answered_ns = r->me.now_ns;
 	if (standing.rank < r->start.rank)
 		neobft_begin_show(r, replica_bit(h->sender), out);

@@ -101,8 +101,10 @@ struct peer {
 	uint64_t linked_ns;   /* when it last said that it hears this replica and can lead */
 	uint64_t lagged_ns;   /* when it last sent an early STATUS; 0: never */
 	uint64_t answered_ns; /* when its STATUS was last answered */
-	uint64_t stuck_ns;    /* the first early one since its last ordinary one; 0: none */
-	uint64_t write_ns;    /* the longest run of early ones that has ended */
+	uint64_t asked_rank;  /* of the STATUS last answered */
+	uint64_t asked_stable;
+	uint64_t stuck_ns; /* the first early one since its last ordinary one; 0: none */
+	uint64_t write_ns; /* the longest run of early ones that has ended */
 	struct stand stand;
 	struct start confirmed; /* the beginning that it confirms, ... */
 	uint8_t digest32[32];	/* ... that one's digest, and its signature */

@@ -87,7 +87,7 @@ neobft_source_on_tick(struct neobft *r, const struct message_header *h, struct o
 		s->first = tick.first;
 		s->last = h->seq > s->last ? h->seq : s->last;
 		/* TICKs may queue behind large requests, so an idle sequencer's refute no gaps. */
-		if (index != neobft_source(r))
+		if (index != neobft_source(r) || !r->active)
 			s->gaps.ended_ns = r->me.now_ns;
 		gaps_note(&s->gaps, &r->me, s->heard_ns);
 		s->heard_ns = r->me.now_ns;

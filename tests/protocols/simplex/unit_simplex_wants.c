@@ -153,8 +153,8 @@ fetched_rivals_starve_no_branch(void)
 	r->tc.head.view = 200;
 	r->view = 201;
 	for (; r->tick < 1024 && r->high.head.view == 0; r->tick++) {
-		for (uint8_t view = 1; view <= r->tree.full_count + 1; view++) {
-			const uint8_t digest32[32] = {view};
+		for (uint32_t view = 1; view <= r->tree.full_count + 1; view++) {
+			const uint8_t digest32[32] = {(uint8_t)view};
 			if (tree_find(&r->tree, digest32) == NULL)
 				batch_add(r, view, (struct qc_head){0});
 		}
@@ -232,7 +232,7 @@ empty_rivals_leave_room(void)
 		uint64_t view = 4 * turn + LIAR;
 		uint16_t branch = turn % 2 == 1 || ends[0].height == 24;
 		const struct packet p = branch_grow(&ends[branch], view, CHAIN_PROPOSAL);
-		for (uint16_t to = branch; to < LIAR; to++)
+		for (uint16_t to = branch; to < (uint16_t)LIAR; to++)
 			rig_give(to, p);
 		if (y->voted != view || z->voted != view)
 			break;

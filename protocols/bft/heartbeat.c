@@ -194,6 +194,7 @@ heartbeat_on_message(
 			disk_sample(h, h->me->now_ns - header->seq);
 		return;
 	}
+	h->seen_ns[header->sender] = h->me->now_ns;
 	if (!beat_is_current(h, header))
 		return;
 	if (h->heard == 0)
@@ -281,6 +282,13 @@ is_worth_waiting_for(const struct heartbeat *h, uint32_t replica)
 	       disk_explains_silence(h, replica);
 }
 
+/* Ignored heartbeats count: a liar can make all those under way old, by forwarding a newer one. */
+static bool
+is_silent(const struct heartbeat *h, uint32_t replica, uint64_t limit_ns)
+{
+	return h->me->now_ns - h->seen_ns[replica] >= limit_ns + gaps_ns(&h->gaps[replica]);
+}
+
 /*
  * Forgets the replicas that are silent for too long. Returns whether the disk must be measured anew
  * because one has become overdue: all disks may have become slow.
@@ -296,7 +304,7 @@ silence_judge(struct heartbeat *h)
 		uint32_t i = set_first(left);
 		uint64_t heard_ns = h->heard_ns[i];
 		uint64_t silence_ns = me->now_ns - heard_ns;
-		if (silence_ns >= limit_ns + gaps_ns(&h->gaps[i]) && !is_worth_waiting_for(h, i))
+		if (is_silent(h, i, limit_ns) && !is_worth_waiting_for(h, i))
 			h->heard &= ~replica_bit(i);
 		else
 			overdue |=
@@ -344,8 +352,7 @@ quorum_is_overdue(const struct heartbeat *h)
 	uint64_t limit_ns = silence_explained_ns(h, heartbeat_disk_ns(h));
 	uint32_t timely = 1; /* this replica */
 	for (replica_set left = h->heard; left != 0; left &= left - 1)
-		timely += me->now_ns - h->heard_ns[set_first(left)] <
-			  limit_ns + gaps_ns(&h->gaps[set_first(left)]);
+		timely += !is_silent(h, set_first(left), limit_ns);
 	return timely < me->quorum;
 }
 

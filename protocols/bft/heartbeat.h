@@ -45,6 +45,7 @@ struct heartbeat {
 	uint64_t newest[BFT_REPLICAS_MAX];	    /* the highest number of each replica */
 	uint64_t newest_until_ns[BFT_REPLICAS_MAX]; /* until then its lower ones are ignored */
 	uint64_t heard_ns[BFT_REPLICAS_MAX];
+	uint64_t seen_ns[BFT_REPLICAS_MAX]; /* the last heartbeat, even an ignored one */
 	uint64_t disk_ns[BFT_REPLICAS_MAX]; /* the last sample of each replica */
 	struct gaps gaps[BFT_REPLICAS_MAX];
 	uint32_t resets[BFT_REPLICAS_MAX]; /* of those, since `expects` was set */

@@ -44,7 +44,8 @@ test('hotstuff_interval_of_one', sim_here,
 foreach name : ['crowded_relay', 'hasty_voter', 'hidden_commit', 'lagging_relay', 'lone_demand',
   'missed_demand', 'slow_disks', 'slow_relay', 'slow_room', 'slow_siblings', 'slow_voter',
   'young_qc', 'fetched_rivals', 'pinned_rivals', 'woven_rivals', 'unjudged_branch',
-  'unproven_ancestor', 'lone_commit', 'lone_commit_siblings', 'replayed_beats', 'forwarded_beats']
+  'unproven_ancestor', 'lone_commit', 'lone_commit_siblings', 'replayed_beats',
+  'overtaken_beats', 'forwarded_beats']
   test('hotstuff_' + name, sim_here, args: ['--replay', files(name + '.schedule')],
     suite: ['sim', 'simulated'], timeout: 300, env: untouched)
 endforeach

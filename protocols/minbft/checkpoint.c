@@ -215,9 +215,11 @@ minbft_checkpoint_on_message(struct minbft *r, const struct message *m, struct o
 void
 minbft_checkpoint_repeat(struct minbft *r, struct outbox *out)
 {
-	for (uint32_t i = 0; i < MINBFT_VOTES_KEPT; i++) {
-		if (r->own[i].seq > r->stable.seq)
-			own_send(r, &r->own[i], r->me.everybody, out);
+	uint32_t large_count = out->large_count;
+	while (r->repeats > 0 && out->large_count == large_count) {
+		const struct proven *own = &r->own[MINBFT_VOTES_KEPT - r->repeats--];
+		if (own->seq > r->stable.seq)
+			own_send(r, own, r->me.everybody, out);
 	}
 }
 

@@ -165,7 +165,7 @@ minbft_repair_tick(struct minbft *r, struct outbox *out)
 	if (stalled) {
 		minbft_stream_repeat(r, out);
 		minbft_remember_sync(r, out);
-		minbft_checkpoint_repeat(r, out);
+		r->repeats = MINBFT_VOTES_KEPT;
 	}
 	if (checkpoints_need_state(&r->checkpoints, stalled || minbft_is_outrun(r)))
 		checkpoints_catch_up(&r->checkpoints, out);

@@ -167,6 +167,7 @@ advance(struct minbft *r, struct outbox *out)
 #define TIMERS(ROW) \
 	ROW(resignation_deadline(&r->heartbeat.resignation), \
 	    heartbeat_resign(&r->heartbeat, r->said.change, out)) \
+	ROW(WHEN(r->repeats > 0), minbft_checkpoint_repeat(r, out)) \
 	ROW(WHEN(r->news), advance(r, out)) \
 	ROW(WHEN(minbft_order_ready(r)), minbft_order_deliver(r, out)) \
 	ROW(WHEN(r->stuck), minbft_repair_missing(r, out)) \

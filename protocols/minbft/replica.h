@@ -276,6 +276,7 @@ struct minbft {
 	bool advancing; /* it is only the periodic one */
 	bool stuck;	/* a body or a message is missing, and was looked for already */
 	replica_set answers;
+	uint32_t repeats; /* places of `own` whose votes are yet to be repeated */
 
 	struct proven own[MINBFT_VOTES_KEPT];
 	struct proven stable; /* or ahead of this replica */

@@ -266,7 +266,7 @@ DISPATCH_FIGURES(struct zyzzyva, figures, GAUGE("view", me.view), GAUGE("stable"
 
 const struct machine zyzzyva_replica = {
     .sends_per_step = ZYZZYVA_SENDS_PER_STEP,
-    .large_per_step = 1,
+    .large_per_step = 2, /* a request, and a WITNESS or POM with many MACs */
     .deliveries_per_step = ZYZZYVA_DELIVERIES_PER_STEP,
     .keeps_per_step = ZYZZYVA_KEEPS_PER_STEP,
     .restates_rivals = true,

@@ -23,3 +23,5 @@ foreach name : ['batch_forgotten', 'view_forgotten', 'liar_after_outage', 'count
     suite: ['sim', 'simulated'], timeout: 300, env: untouched)
 endforeach
 attacked_modes += 'minbft-simulated'
+test('minbft_large_checkpoint', sim_here, args: ['--replay', files('large_checkpoint.schedule')],
+  suite: ['sim', 'simulated'], timeout: 300, env: untouched)

@@ -27,3 +27,5 @@ protocol_link_args += {'mutants_zyzzyva': '-Wl,--wrap=session_open'}
 test('outages_zyzzyva', executable('unit_outages_zyzzyva', 'unit_outages.c', kwargs: sim_build),
   suite: ['unit', 'simulated'], timeout: 300, env: untouched)
 attacked_modes += 'zyzzyva'
+test('zyzzyva_large_witness', sim_here, args: ['--replay', files('large_witness.schedule')],
+  suite: ['sim', 'simulated'], timeout: 300, env: untouched)

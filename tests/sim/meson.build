@@ -361,7 +361,7 @@ if get_option('b_sanitize') == 'none'
   foreach name, words : {
     'modes': ['modes', '--phases', '150'],
     'chains': ['mutants', '--phases', '6000', '--only',
-      'CHAIN_(COMMIT_GAPS|WAITS_ALONE|TC_WITHOUT_BRANCH|ANCESTORS_UNJUDGED)'],
+      'CHAIN_COMMIT_GAPS|CHAIN_WAITS_ALONE|CHAIN_TC_WITHOUT_BRANCH|CHAIN_ANCESTORS_UNJUDGED'],
   }
     test('sim_search_' + name, find_program('search.py'),
       args: [words, '--program', sim_mutants, '--output', meson.current_build_dir() / 'search'],

@@ -14,6 +14,9 @@ machine_size(const struct shard_config *config)
 static struct segmenter_config
 segmenter_config(const struct shard_config *config)
 {
+	/* Replicas share half of a peer's buffers, and interleaved messages need two of them. */
+	uint32_t peers = config->protocol->replicas_count + config->protocol->sequencers_count - 1U;
+	bool interleaves = !config->paced && config->assemblies_count / 2 >= 2 * peers;
 	return (struct segmenter_config){
 	    .message_size_max = config->message_size_max,
 	    .envelope_size =
@@ -23,7 +26,7 @@ segmenter_config(const struct shard_config *config)
 	    .from_client = config->own_mask == 0,
 	    .round_trip_ns = config->protocol->round_trip_ns,
 	    .id_seed = config->id_seed,
-	    .interleave_max = config->paced ? 1 : 0,
+	    .interleave_max = interleaves ? 0 : 1,
 	};
 }
 

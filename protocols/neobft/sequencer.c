@@ -255,12 +255,15 @@ static void
 order(struct sequencer *s, const struct message *m, struct outbox *out)
 {
 	bool timed = (m->header->view & REQUEST_TIMED) != 0;
-	if (s->open.count > 0 && (!batch_fits(&s->open, m) || (timed && !s->open_timed)))
+	/* A PING may have lowered the limit. Even then a step closes only one batch. */
+	bool full = s->open.count >= s->limits.batch_count_max || !batch_fits(&s->open, m);
+	bool closes = s->open.count > 0 && (full || (timed && !s->open_timed));
+	if (closes)
 		batch_close(s, out);
 	if (s->open.count == 0)
 		batch_open(s, m, frame_room(s, out));
 	batch_append(&s->open, m);
-	if (s->open.count >= s->limits.batch_count_max)
+	if (!closes && s->open.count >= s->limits.batch_count_max)
 		batch_close(s, out);
 }
 

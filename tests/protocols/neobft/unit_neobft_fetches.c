@@ -466,7 +466,64 @@ needed_transfer_outlasts_views(void)
 	CU_ASSERT_EQUAL(rig.r->fetching.seq, 7);
 }
 
+/* A message with a body of zeros, or the timer. Returns how many large messages are sent. */
+static uint32_t
+sequencer_step(void *s, const struct message_header *h)
+{
+	static const uint8_t body[2048];
+	static struct stored large[2][4];
+	const struct message m = {
+	    .header = h, .body = body, .body_size = h != NULL ? h->size - (uint32_t)sizeof(*h) : 0};
+	const struct event event = {
+	    .type = h != NULL ? EVENT_MESSAGE : EVENT_TIMEOUT, .now_ns = 1, .message = &m};
+	rig.out = (struct outbox){.sends_ready = 2, .large_ready = 2};
+	for (uint32_t i = 0; i < 2; i++) {
+		rig.out.sends[i].header = &rig.envelopes[i].header;
+		rig.out.sends[i].capacity = sizeof(struct stored);
+		rig.out.large[i].header = &large[i][0].header;
+		rig.out.large[i].capacity = sizeof(large[i]);
+	}
+	neobft_sequencer.step(s, &event, &rig.out);
+	CU_ASSERT(rig.out.large_count <= neobft_sequencer.large_per_step);
+	return rig.out.large_count;
+}
+
+static void
+lowered_limit_closes_one_batch(void)
+{
+	const struct protocol_config config = {.replicas_count = 4,
+	    .self = 4,
+	    .faults = 1,
+	    .slots_count = 1,
+	    .batch_count_max = 8,
+	    .request_size_max = 2048,
+	    .sequencer_proof = PROOF_COVERED,
+	    .view_timeout_ns = 20000000};
+	const struct ping limits = {.pulses = 1,
+	    .request_size_max = 2048,
+	    .batch_size_max = 4096,
+	    .batch_count_max = 1,
+	    .slots_count = 1};
+	struct message_header request = {.type = MESSAGE_REQUEST, .size = 2048, .seq = 1};
+	struct message_header ping = {.type = NEOBFT_PING, .size = sizeof(ping)};
+	void *s = calloc(1, neobft_sequencer.size(&config));
+	check(s != NULL);
+	neobft_sequencer.init(s, &config);
+	sequencer_step(s, NULL);
+	ping.view = rig.out.sends[0].header->view;
+	memcpy(ping.digest, &limits, sizeof(limits));
+	uint32_t sent = sequencer_step(s, &request);
+	for (; ping.sender < 3; ping.sender++)
+		sent += sequencer_step(s, &ping);
+	request.seq++;
+	sent += sequencer_step(s, &request);
+	sent += sequencer_step(s, NULL);
+	CU_ASSERT_EQUAL(sent, 2);
+	free(s);
+}
+
 static const struct unit_story stories[] = {
+    {"a lowered limit closes one batch", lowered_limit_closes_one_batch},
     {"a needed transfer outlasts views", needed_transfer_outlasts_views},
     {"decoy hides no rank", decoy_hides_no_rank},
     {"hoarded proofs count as late", hoarded_proofs_count_as_late},

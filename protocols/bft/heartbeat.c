@@ -15,6 +15,7 @@ enum {
 	FLAG_RESIGNS = 1 << 3, /* the digest is a struct resignation_note */
 	FLAG_WAITS = 1 << 4,   /* it hears no quorum, but the others' slow disks may explain that */
 	FLAG_RECOVERS = 1 << 5, /* with FLAG_UNABLE */
+	FLAG_DEAF = 1 << 6,	/* even its lenient detector finds no quorum */
 	NUMBER_SHIFT = 8,
 	BEATS_PER_TIMEOUT = 4,
 	SILENCE_TIMEOUTS = 2, /* view timeouts after which a replica counts as dead */
@@ -25,7 +26,6 @@ enum {
 	SLOW_PART = 32,	      /* a write within this part of the view timeout is never slow */
 	SLOW_FACTOR = 8,      /* a slow write takes so many times as long as the others' */
 	SLOW_SAMPLES = 16,    /* slow writes in a row that make a slow disk */
-	RESETS_MAX = 4,	      /* of a peer's gaps, while timeouts stay long */
 };
 
 void
@@ -131,6 +131,8 @@ beat_is_current(struct heartbeat *h, const struct message_header *header)
 	if (question_is_newest(&h->newest[from], header->view >> NUMBER_SHIFT)) {
 		uint64_t disk_ns = set_has(h->rewound, from) ? header->seq : 0;
 		h->newest_until_ns[from] = me->now_ns + silence_explained_ns(h, disk_ns);
+		h->down_ns[from] =
+		    (header->view & (FLAG_DEAF | FLAG_RECOVERS)) != 0 ? me->now_ns : 0;
 		return true;
 	}
 	if (me->now_ns < h->newest_until_ns[from] + gaps_ns(&h->gaps[from]))
@@ -166,21 +168,15 @@ gaps_update(struct heartbeat *h, const struct message_header *header)
 	const struct member *me = h->me;
 	uint16_t from = header->sender;
 	struct gaps *g = &h->gaps[from];
-	uint32_t count = g->count;
 	if (!h->expects) {
 		*g = (struct gaps){0};
-		h->resets[from] = 0;
 		return;
 	}
-	/* A liar can make the link seem steady for a while, by forwarding heartbeats. */
-	if (h->resets[from] == RESETS_MAX)
-		g->ended_ns = me->now_ns;
 	/* Silence that the sender's disk explains is no gap. A replay may tell of a slower disk. */
 	bool old = header->view >> NUMBER_SHIFT < h->newest[from];
 	uint64_t disk_ns = old ? min_u64(header->seq, h->disk_ns[from]) : header->seq;
 	bool wrote = (me->now_ns - h->heard_ns[from]) / SILENCE_WRITES < disk_ns;
 	gaps_note(g, me, wrote ? me->now_ns : h->heard_ns[from]);
-	h->resets[from] += g->count < count;
 }
 
 void
@@ -356,6 +352,23 @@ quorum_is_overdue(const struct heartbeat *h)
 	return timely < me->quorum;
 }
 
+/* The lenient detector (leniency.h). Returns whether it hears a quorum. */
+static bool
+trusted_update(struct heartbeat *h)
+{
+	const struct member *me = h->me;
+	replica_set seen = replica_bit(me->config.self);
+	replica_set down = 0;
+	for (uint32_t i = 0; i < me->config.replicas_count; i++) {
+		if (leniency_trusts(me, h->seen_ns[i]))
+			seen |= replica_bit(i);
+		if (leniency_trusts(me, h->down_ns[i]))
+			down |= replica_bit(i);
+	}
+	h->trusted = seen & ~down;
+	return quorum_count(seen) >= me->quorum;
+}
+
 void
 heartbeat_tick(struct heartbeat *h, const struct heartbeat_status *status, struct outbox *out)
 {
@@ -371,11 +384,14 @@ heartbeat_tick(struct heartbeat *h, const struct heartbeat_status *status, struc
 		disk_probe(h, out);
 	bool unable = status->recovering || quorum_count(heard | h->late) < me->quorum;
 	h->expects = status->backoff > HEARTBEAT_BACKOFF_FREE;
+	h->calm_ns = h->expects ? h->calm_ns : me->now_ns;
+	bool deaf = h->expects && !trusted_update(h);
 	if (h->expects || (writes && disk_is_doubtful(h))) {
 		h->asked_ns = me->now_ns;
 		beat(h,
 		    FLAG_ASKS | (status->recovering ? FLAG_RECOVERS : 0) |
-			(unable ? FLAG_UNABLE : 0) | (quorum_is_overdue(h) ? FLAG_WAITS : 0),
+			(unable ? FLAG_UNABLE : 0) | (deaf ? FLAG_DEAF : 0) |
+			(quorum_is_overdue(h) ? FLAG_WAITS : 0),
 		    out);
 	}
 }

@@ -15,6 +15,7 @@
 #ifndef OSKR_PROTOCOLS_COMMON_WIRE_HEARTBEAT_H
 #define OSKR_PROTOCOLS_COMMON_WIRE_HEARTBEAT_H
 
+#include "protocols/bft/leniency.h"
 #include "protocols/bft/resignation.h"
 #include "protocols/common/timers.h"
 
@@ -32,6 +33,9 @@ struct heartbeat {
 	replica_set slow;	/* mask: replicas that call their disk slow, this one included */
 	replica_set recovering; /* mask: other replicas that say so */
 	replica_set rewound;	/* mask: an old number has counted despite their slow disk */
+	replica_set trusted;	/* mask: alive for the lenient detector */
+	struct leniency leniency;
+	uint64_t calm_ns; /* the last tick with a short timeout */
 	uint64_t sent_ns;
 	uint64_t asked_ns;    /* the last tick at which this replica wanted heartbeats */
 	uint64_t beating_ns;  /* since when some other replica has been heard all the time */
@@ -46,9 +50,9 @@ struct heartbeat {
 	uint64_t newest_until_ns[BFT_REPLICAS_MAX]; /* until then its lower ones are ignored */
 	uint64_t heard_ns[BFT_REPLICAS_MAX];
 	uint64_t seen_ns[BFT_REPLICAS_MAX]; /* the last heartbeat, even an ignored one */
+	uint64_t down_ns[BFT_REPLICAS_MAX]; /* when its newest told of recovery or deafness */
 	uint64_t disk_ns[BFT_REPLICAS_MAX]; /* the last sample of each replica */
 	struct gaps gaps[BFT_REPLICAS_MAX];
-	uint32_t resets[BFT_REPLICAS_MAX]; /* of those, since `expects` was set */
 	struct resignation resignation;
 	uint64_t oldest_ns;   /* when the oldest waiting request came, as of the last batch */
 	uint32_t passes;      /* views that have made progress without it */
@@ -105,10 +109,12 @@ heartbeat_own_is_lost(const struct heartbeat *h, uint64_t sent_ns)
  * ones count for the quorum: a liar that seems to stand in for them need not take part.
  */
 static inline bool
-heartbeat_view_is_viable(const struct heartbeat *h, replica_set leaders, replica_set left)
+heartbeat_view_is_viable(
+    const struct heartbeat *h, replica_set leaders, replica_set left, bool lenient)
 {
-	return (leaders & ~(h->alive & ~left)) == 0 &&
-	       quorum_count((h->alive | h->late) & ~left) >= h->me->quorum;
+	replica_set alive = h->alive | (lenient ? h->trusted : 0);
+	return (leaders & ~(alive & ~left)) == 0 &&
+	       quorum_count((alive | h->late) & ~left) >= h->me->quorum;
 }
 
 enum { HEARTBEAT_CENSORED_PASSES = 3 };
@@ -143,20 +149,27 @@ heartbeat_timeout_ns(const struct heartbeat *h, uint32_t doublings, struct colum
 		    me->view - h->passed_view < me->config.replicas_count &&
 		    heartbeat_disks_may_hide_quorum(h, willing))
 			return me->config.view_timeout_ns << doublings;
-		if (!heartbeat_view_is_viable(h, replica_bit(primary), left))
+		if (!heartbeat_view_is_viable(
+			h, replica_bit(primary), left, leniency_applies(&h->leniency)))
 			doublings = HEARTBEAT_BACKOFF_FREE;
 	}
 	return me->config.view_timeout_ns << doublings;
 }
 
-/* For churn_tick() under a single primary. While timeouts are short, nobody sends heartbeats. */
+/*
+ * Call after heartbeat_tick() under a single primary. Returns whether the view may be viable, for
+ * churn_tick(). While timeouts are short, nobody sends heartbeats.
+ */
 static inline bool
-heartbeat_may_be_viable(const struct heartbeat *h, uint32_t doublings, struct column asked)
+heartbeat_view_judge(struct heartbeat *h, struct column asked)
 {
 	const struct member *me = h->me;
 	replica_set primary = replica_bit(bft_primary(&me->config, me->config.instance, me->view));
-	return doublings <= HEARTBEAT_BACKOFF_FREE ||
-	       heartbeat_view_is_viable(h, primary, column_at_least(asked, me->view + 1));
+	replica_set left = column_at_least(asked, me->view + 1);
+	bool viable = !h->expects || heartbeat_view_is_viable(h, primary, left, false);
+	bool disputed = !viable && heartbeat_view_is_viable(h, primary, left, true);
+	leniency_tick(&h->leniency, me, me->view, disputed, h->calm_ns);
+	return viable || (disputed && leniency_applies(&h->leniency));
 }
 
 static inline bool

@@ -205,9 +205,14 @@ peer_observe(struct minbft *r, const struct message *m, const struct status_body
 	uint64_t upper = 0;
 	uint32_t upper_size = set_upper_size(r->me.config.replicas_count);
 	memcpy(&upper, m->body + m->body_size - upper_size, upper_size);
-	if (set_has(set_join(b->hears, upper), self) && m->header->view <= r->said.change &&
-	    r->said.change - m->header->view <= VIEWS_LAG_MAX)
-		p->linked_ns = r->awake_ns;
+	if (set_has(set_join(b->hears, upper), self) && m->header->view <= r->said.change) {
+		uint64_t lag = r->said.change - m->header->view;
+		if (lag <= VIEWS_LAG_MAX)
+			p->linked_ns = r->awake_ns;
+		/* On a slow link, each timeout of the round trip may add a view. */
+		if (lag <= VIEWS_LAG_MAX + 2 * LENIENCY_TIMEOUTS)
+			p->trusted_ns = r->me.now_ns;
+	}
 	uint64_t read;
 	memcpy(&read, m->body + sizeof(*b) + self * sizeof(read), sizeof(read));
 	p->acknowledged = read > p->acknowledged ? read : p->acknowledged;

@@ -46,13 +46,36 @@ next_is_untimely(const struct minbft *r)
 	return b != NULL && b->authentic && !b->timely;
 }
 
+/* Who hears this replica and follows its views, according to the detector in force? */
+static replica_set
+linked_judge(struct minbft *r)
+{
+	uint32_t primary = minbft_primary(r, r->said.change);
+	replica_set linked = 0;
+	replica_set trusted = 0;
+	for (uint32_t i = 0; i < r->me.config.replicas_count; i++) {
+		if (minbft_budget_bars(r, i))
+			continue;
+		if (i == r->me.config.self || minbft_is_recent(r, r->peers[i].linked_ns))
+			linked |= replica_bit(i);
+		if (set_has(linked, i) || leniency_trusts(&r->me, r->peers[i].trusted_ns))
+			trusted |= replica_bit(i);
+	}
+	bool disputed = set_has(trusted, primary) && quorum_count(trusted) >= r->me.quorum &&
+			(!set_has(linked, primary) || quorum_count(linked) < r->me.quorum);
+	/* A censor serves other clients, so only the oldest request counts as service. */
+	leniency_tick(&r->heartbeat.leniency, &r->me, r->said.change, disputed,
+	    r->me.now_ns - requests_waited_ns(&r->requests));
+	return leniency_applies(&r->heartbeat.leniency) ? trusted : linked;
+}
+
 /* The doubled timeout is for slow networks. A view that has visibly failed gets the plain one. */
 static void
 view_judge(struct minbft *r)
 {
 	replica_set primary = replica_bit(minbft_primary(r, r->said.change));
 	replica_set heard = replica_bit(r->me.config.self);
-	replica_set linked = heard;
+	replica_set linked = linked_judge(r);
 	replica_set timely = heard;
 	replica_set writing = 0; /* their STATUS waits for a disk that they have reported slow */
 	for (uint32_t i = 0; i < r->me.config.replicas_count; i++) {
@@ -62,10 +85,6 @@ view_judge(struct minbft *r)
 		if (minbft_is_recent(r, p->heard_ns) &&
 		    (usable || r->backoff.doublings < BACKOFF_DOUBLINGS_MAX))
 			heard |= replica_bit(i);
-		if (minbft_is_recent(r, p->linked_ns))
-			linked |= replica_bit(i);
-		if (minbft_budget_bars(r, i))
-			linked &= ~replica_bit(i);
 		if (usable)
 			timely |= replica_bit(i);
 		if (set_has(r->heartbeat.alive | r->heartbeat.late, i) &&

@@ -25,6 +25,7 @@
 
 #include "protocols/bft/churn.h"
 #include "protocols/bft/lag.h"
+#include "protocols/bft/leniency.h"
 #include "protocols/bft/signers.h"
 #include "protocols/common/fetch.h"
 #include "protocols/common/timers.h"
@@ -122,6 +123,7 @@ struct begun {
 /* What we know of a sequencer. */
 struct source {
 	struct gaps gaps;
+	struct gaps answer_gaps;
 	uint64_t life; /* 0: it has not been heard */
 	uint64_t last; /* number */
 	uint64_t first;
@@ -200,6 +202,7 @@ struct neobft {
 	uint64_t late_proofs; /* views in which one came, since a view has lasted long */
 	uint64_t early_pings; /* leader: challenges that may have preceded the pause */
 	struct churn churn;
+	struct leniency leniency;
 	struct lag log_lag;
 	struct disk_lag lag;
 	uint64_t eased_ns;	  /* when the view began, or the timeout was halved last */
@@ -342,6 +345,8 @@ void neobft_source_on_tick(struct neobft *r, const struct message_header *h, str
 /* Once per tick: sends the PINGs that are due. */
 void neobft_source_ping(struct neobft *r, struct outbox *out);
 /* Has it both sent and received lately? */
+/* By the fast failure detector; by the one in force (bft/leniency.h). */
+bool neobft_source_is_timely(const struct neobft *r, const struct source *s);
 bool neobft_source_is_alive(const struct neobft *r, const struct source *s);
 /* Passes a client's request on to the view's sequencer, which alone can authenticate it. */
 void neobft_source_relay(

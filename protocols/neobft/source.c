@@ -64,6 +64,7 @@ echo_take(struct neobft *r, struct source *s, uint64_t life, const struct tick *
 		*s = (struct source){.life = life};
 	else if (r->tick >= s->ping_tick)
 		s->ping_tick = r->tick + PING_TICKS;
+	gaps_note(&s->answer_gaps, &r->me, s->answered_ns);
 	s->answered = challenge;
 	s->answered_ns = r->me.now_ns;
 }
@@ -108,14 +109,21 @@ neobft_source_ping(struct neobft *r, struct outbox *out)
 }
 
 bool
-neobft_source_is_alive(const struct neobft *r, const struct source *s)
+neobft_source_is_timely(const struct neobft *r, const struct source *s)
 {
 	uint32_t doublings =
 	    r->backoff.doublings < SILENCE_DOUBLINGS ? r->backoff.doublings : SILENCE_DOUBLINGS;
 	uint64_t silence_ns = (r->me.config.view_timeout_ns << doublings) + gaps_ns(&s->gaps);
+	uint64_t unanswered_ns = UNANSWERED_FACTOR * silence_ns + gaps_ns(&s->answer_gaps);
 	return s->life != 0 && r->me.now_ns - s->heard_ns <= silence_ns &&
-	       (r->me.now_ns - s->answered_ns <= UNANSWERED_FACTOR * silence_ns ||
-		   !RULE(NEOBFT_DEAF_KEPT));
+	       (r->me.now_ns - s->answered_ns <= unanswered_ns || !RULE(NEOBFT_DEAF_KEPT));
+}
+
+bool
+neobft_source_is_alive(const struct neobft *r, const struct source *s)
+{
+	return neobft_source_is_timely(r, s) ||
+	       (leniency_applies(&r->leniency) && leniency_trusts(&r->me, s->answered_ns));
 }
 
 void

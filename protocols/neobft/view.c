@@ -189,13 +189,20 @@ end_choose(const struct neobft *r)
 	return least;
 }
 
-/* A replica with a slow disk counts for a quorum: a prompt liar need not stand in for it. */
 static bool
-is_linked(const struct neobft *r, uint32_t replica)
+is_timely(const struct neobft *r, uint32_t replica)
 {
 	return replica == r->me.config.self ||
 	       r->me.now_ns - r->peers[replica].linked_ns <=
 		   2 * r->me.config.view_timeout_ns + gaps_ns(&r->peers[replica].gaps);
+}
+
+/* A replica with a slow disk counts for a quorum: a prompt liar need not stand in for it. */
+static bool
+is_linked(const struct neobft *r, uint32_t replica)
+{
+	return is_timely(r, replica) || (leniency_applies(&r->leniency) &&
+					    leniency_trusts(&r->me, r->peers[replica].linked_ns));
 }
 
 /*
@@ -550,18 +557,40 @@ is_viable(const struct neobft *r)
 	return led && quorum_count(staying) >= r->me.quorum;
 }
 
+/* Does one of the failure detectors find all the nodes that the view needs? */
+static bool
+nodes_are_heard(const struct neobft *r, bool lenient)
+{
+	const struct source *s = &r->sources[neobft_sequencer_of(&r->me.config, r->me.view)];
+	replica_set staying = 0;
+	for (uint32_t i = 0; i < r->me.config.replicas_count; i++) {
+		const struct peer *p = &r->peers[i];
+		if (p->wish <= r->me.view &&
+		    (is_timely(r, i) || (lenient && leniency_trusts(&r->me, p->linked_ns))))
+			staying |= replica_bit(i);
+	}
+	return (neobft_source_is_timely(r, s) ||
+		   (lenient && leniency_trusts(&r->me, s->answered_ns))) &&
+	       (r->active || set_has(staying, neobft_leader(r))) &&
+	       quorum_count(staying) >= r->me.quorum;
+}
+
 void
 neobft_view_tick(struct neobft *r, struct outbox *out)
 {
+	/* Liars can feign progress, but not a view that outlasts every timer. */
+	uint64_t calm_ns =
+	    max_u64(CHURN_CALM_TIMEOUTS * r->me.config.view_timeout_ns, 4 * neobft_timeout_ns(r));
+	bool calm = r->active && r->me.now_ns - r->change_ns >= calm_ns;
+	leniency_tick(&r->leniency, &r->me, r->me.view,
+	    !nodes_are_heard(r, false) && nodes_are_heard(r, true),
+	    calm ? r->me.now_ns : r->stable);
 	churn_tick(&r->churn, &r->me, &r->backoff, r->me.view, is_viable(r));
 	if (!is_challenged(r))
 		r->trusted_ns = r->me.now_ns;
 	if (!r->active || !is_outrun(r))
 		r->kept_ns = r->me.now_ns;
-	/* Liars can feign progress, but not a view that outlasts every timer. */
-	uint64_t calm_ns =
-	    max_u64(CHURN_CALM_TIMEOUTS * r->me.config.view_timeout_ns, 4 * neobft_timeout_ns(r));
-	if (r->active && r->me.now_ns - r->change_ns >= calm_ns)
+	if (calm)
 		r->late_proofs = 0;
 	/* Retries during a slow view change could do that every time. */
 	if (r->active)

@@ -52,14 +52,21 @@ replica_hinder(struct drawer *d, replica_set replica)
 		link_add(d, kind, d->all, replica, amount);
 }
 
-/* Replicas are heard in turn, so words that expire may never add up to a quorum. */
+/*
+ * Replicas are heard in turn, so words that expire may never add up to a quorum. Liars have prompt
+ * links, and may fill the gaps with replays.
+ */
 static void
 bursts_stagger(struct drawer *d)
 {
 	uint64_t period_ns = (1 + below(d, 10)) * d->timeout_ns / 2;
-	link_add(d, FAULT_BURSTS, d->replicas, d->replicas, period_ns);
-	for (replica_set left = d->replicas; left != 0; left &= left - 1)
-		link_add(d, FAULT_SLOW, left & -left, d->replicas, below(d, 3) * period_ns / 3);
+	replica_set correct = d->replicas & ~d->liars;
+	replica_set to = correct | (chance(d, 30) ? d->sequencers : 0);
+	link_add(d, FAULT_BURSTS, correct, to, period_ns);
+	for (replica_set left = correct; left != 0; left &= left - 1)
+		link_add(d, FAULT_SLOW, left & -left, correct, below(d, 3) * period_ns / 3);
+	if (d->liars != 0 && chance(d, 30))
+		link_add(d, FAULT_RERUN, d->liars, correct, PICK(&d->random, 10, 100));
 }
 
 /* What a replica does only once for a request, such as relaying it, is in vain. */
@@ -162,7 +169,7 @@ search_fairness_ending(struct drawer *d, bool liars_go_on)
 	else if (chance(d, liars_go_on ? 40 : 80))
 		client_hinder(d, client, replica);
 	uint32_t hindrances = PICK(&d->random, 0, 0, 1, 1, 3);
-	if (hindrances == 0 && !d->model->byzantine && chance(d, 30))
+	if (hindrances == 0 && chance(d, 30))
 		bursts_stagger(d);
 	for (; hindrances > 0; hindrances--)
 		replica_hinder(d, chance(d, 70) ? replica : one_of(d, d->replicas));

@@ -77,7 +77,7 @@ proposal_has_failed(const struct chain *r, uint64_t view)
 }
 
 static bool
-view_is_viable(const struct chain *r, uint64_t view)
+view_is_viable(const struct chain *r, uint64_t view, bool lenient)
 {
 	if (proposal_has_failed(r, view))
 		return false;
@@ -97,7 +97,18 @@ view_is_viable(const struct chain *r, uint64_t view)
 	writing &= ~column_at_least(COLUMN(r->heartbeat.disk_ns, given_up.count),
 	    r->me.config.view_timeout_ns << BACKOFF_DOUBLINGS_MAX);
 	needed &= ~writing | left;
-	return heartbeat_view_is_viable(&r->heartbeat, needed, left);
+	return heartbeat_view_is_viable(&r->heartbeat, needed, left, lenient);
+}
+
+void
+pacemaker_tick(struct chain *r)
+{
+	struct heartbeat *h = &r->heartbeat;
+	r->cut_short = h->expects ? r->cut_short : 0;
+	r->misjudged = r->cut_short & (r->misjudged | h->alive);
+	bool disputed =
+	    h->expects && !view_is_viable(r, r->view, false) && view_is_viable(r, r->view, true);
+	leniency_tick(&h->leniency, &r->me, r->view, disputed, h->calm_ns);
 }
 
 static uint64_t
@@ -115,7 +126,8 @@ static uint64_t
 patience(const struct chain *r, uint64_t view)
 {
 	uint64_t whole_ns = r->me.config.view_timeout_ns;
-	if (r->backoff.doublings > HEARTBEAT_BACKOFF_FREE && !view_is_viable(r, view))
+	if (r->backoff.doublings > HEARTBEAT_BACKOFF_FREE &&
+	    !view_is_viable(r, view, leniency_applies(&r->heartbeat.leniency)))
 		return whole_ns << HEARTBEAT_BACKOFF_FREE;
 	/* It grows anew after each commit, or a liar would get an outage's timeout in every turn.
 	 */

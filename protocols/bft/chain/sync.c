@@ -638,8 +638,7 @@ sync_tick(struct chain *r, struct outbox *out)
 	heartbeat_tick(
 	    &r->heartbeat, &(struct heartbeat_status){r->backoff.doublings, r->silent, moved}, out);
 	r->suspects |= r->heartbeat.slow;
-	r->cut_short = r->backoff.doublings > HEARTBEAT_BACKOFF_FREE ? r->cut_short : 0;
-	r->misjudged = r->cut_short & (r->misjudged | r->heartbeat.alive);
+	pacemaker_tick(r);
 	/* A leader that would stay gives up its next view, as after a crash. */
 	if (r->me.config.stable_leader && heartbeat_disk_is_slow(&r->heartbeat) &&
 	    leads(r, r->view))

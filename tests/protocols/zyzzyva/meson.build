@@ -27,5 +27,7 @@ protocol_link_args += {'mutants_zyzzyva': '-Wl,--wrap=session_open'}
 test('outages_zyzzyva', executable('unit_outages_zyzzyva', 'unit_outages.c', kwargs: sim_build),
   suite: ['unit', 'simulated'], timeout: 300, env: untouched)
 attacked_modes += 'zyzzyva'
-test('zyzzyva_large_witness', sim_here, args: ['--replay', files('large_witness.schedule')],
-  suite: ['sim', 'simulated'], timeout: 300, env: untouched)
+foreach name : ['large_witness', 'overtaken_unable']
+  test('zyzzyva_' + name, sim_here, args: ['--replay', files(name + '.schedule')],
+    suite: ['sim', 'simulated'], timeout: 300, env: untouched)
+endforeach

@@ -1,0 +1,64 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Keeps liveness independent of a fast failure detector, which cuts short the views of a dead
+ * leader or quorum. Bad links, and liars who forward or replay messages, can mislead it for ever.
+ *
+ * So each mode also has a lenient detector. It trusts whoever was heard within LENIENCY_TIMEOUTS.
+ * It learns nothing, and no replay makes it suspect anyone. Once the two have disagreed about
+ * LENIENCY_VIEWS views without service in between, the lenient one decides. Each correct replica
+ * thus spoils only so many views per request by mistake.
+ *
+ * The struct belongs to one machine; one core.
+ */
+#ifndef OSKR_PROTOCOLS_BFT_LENIENCY_H
+#define OSKR_PROTOCOLS_BFT_LENIENCY_H
+
+#include "protocols/common/timers.h"
+
+enum {
+	LENIENCY_VIEWS = 32,
+	LENIENCY_TIMEOUTS = 16, /* with longer gaps, a view does not fit the longest timeout */
+};
+
+/* Zero at first. */
+struct leniency {
+	uint32_t count;	      /* of disputed views */
+	uint64_t view;	      /* the last of them */
+	uint64_t disputed_ns; /* the last dispute */
+	uint64_t service;     /* as of then */
+};
+
+static inline bool
+leniency_applies(const struct leniency *l)
+{
+	return l->count == LENIENCY_VIEWS;
+}
+
+/* Does the lenient detector trust a node that was last heard at `heard_ns` (0: never)? */
+static inline bool
+leniency_trusts(const struct member *me, uint64_t heard_ns)
+{
+	return heard_ns != 0 &&
+	       me->now_ns - heard_ns <= LENIENCY_TIMEOUTS * me->config.view_timeout_ns;
+}
+
+/*
+ * `disputed`: only the lenient detector finds the view's leader and quorum. `service` is any value
+ * that changes while clients are served, and that liars cannot keep changing otherwise.
+ */
+static inline void
+leniency_tick(
+    struct leniency *l, const struct member *me, uint64_t view, bool disputed, uint64_t service)
+{
+	bool needed = leniency_applies(l) && leniency_trusts(me, l->disputed_ns);
+	if (service != l->service && !needed)
+		l->count = 0;
+	if (!disputed)
+		return;
+	l->count += view != l->view && !leniency_applies(l);
+	l->view = view;
+	l->disputed_ns = me->now_ns;
+	l->service = service;
+}
+
+#endif

@@ -8,7 +8,7 @@ protocol_scenarios += {
 protocol_mutants += {
   'mutants_fastpaxos': files('unit_mutants_fastpaxos.c'),
 }
-test('fastpaxos_late_client', sim_here, args: ['--replay', files('late_client.schedule')],
-  suite: ['sim', 'simulated'], timeout: 300, env: untouched)
-test('fastpaxos_eased_views', sim_here, args: ['--replay', files('eased_views.schedule')],
-  suite: ['sim', 'simulated'], timeout: 300, env: untouched)
+foreach name : ['late_client', 'eased_views', 'full_log']
+  test('fastpaxos_' + name, sim_here, args: ['--replay', files(name + '.schedule')],
+    suite: ['sim', 'simulated'], timeout: 300, env: untouched)
+endforeach

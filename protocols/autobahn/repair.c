@@ -43,6 +43,22 @@ autobahn_status_hasten(struct autobahn *r)
 	r->tick_ns = 0;
 }
 
+/* Skipped views take no time, so disputes are counted once per view timeout. */
+static void
+absent_update(struct autobahn *r)
+{
+	replica_set trusted = 0;
+	for (replica_set left = r->suspected; left != 0; left &= left - 1) {
+		const struct autobahn_peer *peer = &r->peers[set_first(left)];
+		if (leniency_trusts(&r->me, max_u64(peer->heard_ns, peer->left_ns)))
+			trusted |= left & -left;
+	}
+	r->served_ns = r->starved ? r->served_ns : r->me.now_ns;
+	leniency_note(&r->leniency, &r->me, r->me.now_ns / r->me.config.view_timeout_ns,
+	    trusted != 0, r->served_ns);
+	r->absent = r->suspected & ~(leniency_applies(&r->leniency) ? trusted : 0);
+}
+
 void
 autobahn_tick(struct autobahn *r, struct outbox *out)
 {
@@ -54,12 +70,13 @@ autobahn_tick(struct autobahn *r, struct outbox *out)
 	for (uint32_t i = 0; i < config->replicas_count; i++) {
 		if (i != config->self && r->me.now_ns - r->peers[i].heard_ns >
 					     config->view_timeout_ns + gaps_ns(&r->peers[i].gaps))
-			r->absent |= replica_bit(i);
+			r->suspected |= replica_bit(i);
 	}
 	/* A liar can make others look slow. At most f are skipped, so the latest verdicts count. */
 	struct column ends = COLUMN_OF(r->peers, slow_ns, config->replicas_count);
 	uint64_t past_ns = column_reached_by(ends, quorum_weak(config->faults));
 	r->starved = lanes_are_starved(&r->lanes);
+	absent_update(r);
 	r->slow = r->starved ? 0 : column_at_least(ends, max_u64(past_ns, r->me.now_ns) + 1);
 	heartbeat_tick(&r->heartbeat,
 	    &(struct heartbeat_status){0, r->recovering, r->committed != r->tick_committed}, out);
@@ -81,7 +98,7 @@ autobahn_on_status(struct autobahn *r, const struct message *m, struct outbox *o
 	bool present = status->nonce == 0 && status->resigns == 0;
 	peer->tick = r->tick;
 	if (question_is_newest(&peer->newest, m->header->seq) && !present)
-		r->absent |= from;
+		r->suspected |= from;
 	if (present) {
 		/* Jitter leaves gaps only now and then, so none is forgotten while slots fail. */
 		uint64_t timeout_ns = r->me.config.view_timeout_ns;
@@ -89,11 +106,12 @@ autobahn_on_status(struct autobahn *r, const struct message *m, struct outbox *o
 		    (r->doublings == 0 && !r->starved))
 			gaps_note(&peer->gaps, &r->me, peer->heard_ns);
 		peer->heard_ns = r->me.now_ns;
-		r->absent &= ~from;
+		r->suspected &= ~from;
 	} else if (status->nonce != 0 && !r->recovering) {
 		member_say(&r->me, from,
 		    &(struct word){AUTOBAHN_FLOOR, r->committed, status->nonce, NULL}, out);
 	}
+	absent_update(r);
 	peer->committed = max_u64(peer->committed, status->committed);
 	r->wanted = max_u64(r->wanted, min_u64(status->floor, r->committed + AUTOBAHN_OPEN));
 	if (status->stable < checkpoints_voted(&r->checkpoints))

@@ -76,6 +76,7 @@ struct autobahn_peer {
 	uint64_t newest;   /* the number of its last STATUS */
 	uint64_t tick;	   /* at its last STATUS */
 	uint64_t heard_ns; /* its last STATUS that made it present */
+	uint64_t left_ns;  /* its last TIMEOUT */
 	struct gaps gaps;
 	uint64_t floor;	     /* by its FLOOR; 0: it has not answered */
 	uint64_t serve_next; /* slots that it fetches */
@@ -106,9 +107,12 @@ struct autobahn {
 	struct qc_kept made;	/* scratch */
 
 	struct autobahn_peer *peers;
-	replica_set absent; /* silent for a view timeout, recovering, or about to stop */
-	replica_set slow;   /* leaders whose `slow_ns` has not passed */
-	bool starved;	    /* at the last tick; then only the absent are skipped */
+	struct leniency leniency;
+	uint64_t served_ns;    /* the last tick at which no tip was starved */
+	replica_set suspected; /* silent for a view timeout, recovering, or about to stop */
+	replica_set absent;    /* those of them that the detector in force suspects */
+	replica_set slow;      /* leaders whose `slow_ns` has not passed */
+	bool starved;	       /* at the last tick; then only the absent are skipped */
 	replica_set serving;
 	struct fetcher fetcher;
 	struct fetch_want want;

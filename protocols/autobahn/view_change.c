@@ -203,8 +203,10 @@ autobahn_on_timeout(struct autobahn *r, const struct message *m, struct outbox *
 		    replica_bit(h->sender) & member_others(&r->me), out);
 	if (in == NULL || !report_fits(&timeout))
 		return;
-	if (h->view > in->timeouts[h->sender].header.view)
+	if (h->view > in->timeouts[h->sender].header.view) {
 		in->timeouts[h->sender] = timeout;
+		r->peers[h->sender].left_ns = r->me.now_ns;
+	}
 	struct column views = COLUMN_OF(in->timeouts, header.view, r->me.config.replicas_count);
 	uint64_t joined = column_reached_by(views, quorum_weak(r->me.config.faults));
 	autobahn_enter(r, in, joined);

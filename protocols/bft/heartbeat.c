@@ -31,7 +31,8 @@ enum {
 void
 heartbeat_init(struct heartbeat *h, const struct member *me, uint8_t type)
 {
-	*h = (struct heartbeat){.me = me, .type = type, .alive = replica_bit(me->config.self)};
+	*h = (struct heartbeat){.me = me, .view = &me->view, .type = type};
+	h->alive = h->timely = replica_bit(me->config.self);
 }
 
 enum verdict
@@ -78,11 +79,11 @@ disk_sample(struct heartbeat *h, uint64_t latency_ns)
 	h->writing_ns = 0;
 	h->sampled_ns = h->me->now_ns;
 	h->disk_ns[self] = latency_ns;
-	for (replica_set left = h->alive; left != 0; left &= left - 1)
+	for (replica_set left = h->timely; left != 0; left &= left - 1)
 		faster += h->disk_ns[set_first(left)] < latency_ns / SLOW_FACTOR;
 	h->slow &= ~replica_bit(self);
 	/* After an idle time the others have not answered yet: that does not clear the disk. */
-	if (disk_is_doubtful(h) && quorum_count(h->alive) <= h->me->quorum)
+	if (disk_is_doubtful(h) && quorum_count(h->timely) <= h->me->quorum)
 		return;
 	if (!disk_is_doubtful(h) || faster < h->me->quorum)
 		h->slow_count = 0;
@@ -148,13 +149,13 @@ sender_is_unable(const struct heartbeat *h, const struct message_header *header)
 {
 	uint32_t fast = 0;
 	bool slow = false;
-	for (replica_set left = (h->alive | h->late) & ~replica_bit(header->sender); left != 0;
+	for (replica_set left = (h->timely | h->late) & ~replica_bit(header->sender); left != 0;
 	     left &= left - 1) {
 		uint32_t i = set_first(left);
 		if (h->disk_ns[i] > h->me->config.view_timeout_ns / SILENCE_WRITES)
 			slow = true;
 		else
-			fast += set_has(h->alive, i);
+			fast += set_has(h->timely, i);
 	}
 	/* It may need a disk that is still slow, since f of the fast replicas may shun it. */
 	bool excused = slow && fast + 1 < h->me->quorum + h->me->config.faults;
@@ -179,6 +180,17 @@ gaps_update(struct heartbeat *h, const struct message_header *header)
 	gaps_note(g, me, wrote ? me->now_ns : h->heard_ns[from]);
 }
 
+/* A short timeout is the sign of service: churn.h keeps liars from feigning it for long. */
+static void
+alive_update(struct heartbeat *h)
+{
+	if (h->expects)
+		leniency_note(&h->leniency, h->me, *h->view, (h->trusted & ~h->timely) != 0, 0);
+	else
+		h->leniency = (struct leniency){0};
+	h->alive = h->timely | (leniency_applies(&h->leniency) ? h->trusted : 0);
+}
+
 void
 heartbeat_on_message(
     struct heartbeat *h, const struct message *m, bool recovering, struct outbox *out)
@@ -200,10 +212,11 @@ heartbeat_on_message(
 	gaps_update(h, header);
 	h->heard_ns[header->sender] = h->me->now_ns;
 	h->disk_ns[header->sender] = header->seq;
-	h->alive = sender_is_unable(h, header) ? h->alive & ~bit : h->alive | bit;
+	h->timely = sender_is_unable(h, header) ? h->timely & ~bit : h->timely | bit;
 	h->slow = (header->view & FLAG_SLOW) != 0 ? h->slow | bit : h->slow & ~bit;
 	h->recovering =
 	    (header->view & FLAG_RECOVERS) != 0 ? h->recovering | bit : h->recovering & ~bit;
+	alive_update(h);
 	bool asks = h->me->now_ns - h->asked_ns < h->me->config.view_timeout_ns;
 	if ((header->view & FLAG_ASKS) != 0 && !asks)
 		beat(h, recovering ? FLAG_UNABLE | FLAG_RECOVERS : 0, out);
@@ -274,7 +287,7 @@ disk_explains_silence(const struct heartbeat *h, uint32_t replica)
 static bool
 is_worth_waiting_for(const struct heartbeat *h, uint32_t replica)
 {
-	return quorum_count(h->heard & h->alive & ~replica_bit(replica)) + 1 < h->me->quorum &&
+	return quorum_count(h->heard & h->timely & ~replica_bit(replica)) + 1 < h->me->quorum &&
 	       disk_explains_silence(h, replica);
 }
 
@@ -306,7 +319,7 @@ silence_judge(struct heartbeat *h)
 			overdue |=
 			    silence_ns >= timeout_ns && h->sampled_ns < heard_ns + timeout_ns;
 	}
-	h->late |= h->alive & ~h->heard & member_others(me);
+	h->late |= h->timely & ~h->heard & member_others(me);
 	for (replica_set left = h->late; left != 0; left &= left - 1) {
 		if (!disk_explains_silence(h, set_first(left)))
 			h->late &= ~(left & -left);
@@ -375,7 +388,7 @@ heartbeat_tick(struct heartbeat *h, const struct heartbeat_status *status, struc
 	const struct member *me = h->me;
 	bool overdue = silence_judge(h) && me->config.durable;
 	replica_set heard = h->heard | replica_bit(me->config.self);
-	h->alive &= heard;
+	h->timely &= heard;
 	h->slow &= heard;
 	h->recovering &= heard;
 	bool writes = me->config.durable && status->progressed;
@@ -384,8 +397,8 @@ heartbeat_tick(struct heartbeat *h, const struct heartbeat_status *status, struc
 		disk_probe(h, out);
 	bool unable = status->recovering || quorum_count(heard | h->late) < me->quorum;
 	h->expects = status->backoff > HEARTBEAT_BACKOFF_FREE;
-	h->calm_ns = h->expects ? h->calm_ns : me->now_ns;
 	bool deaf = h->expects && !trusted_update(h);
+	alive_update(h);
 	if (h->expects || (writes && disk_is_doubtful(h))) {
 		h->asked_ns = me->now_ns;
 		beat(h,

@@ -23,19 +23,20 @@ enum { HEARTBEAT_BACKOFF_FREE = 1 }; /* doublings that a view gets without heart
 
 struct heartbeat {
 	const struct member *me;
-	uint8_t type;		/* of the message in this protocol */
-	bool untimed;		/* set by a protocol none of whose waits depend on disk samples */
-	bool expects;		/* it asks for heartbeats at every tick */
-	uint32_t slow_count;	/* consecutive samples in which the own disk was the slow one */
-	replica_set heard;	/* mask: other replicas that were recently heard */
-	replica_set alive;	/* mask: replicas that were recently heard, and can take part */
-	replica_set late;	/* mask: no longer alive, but their own disks may explain that */
-	replica_set slow;	/* mask: replicas that call their disk slow, this one included */
+	const uint64_t *view; /* the current one; the member's, unless the protocol sets another */
+	uint8_t type;	      /* of the message in this protocol */
+	bool untimed;	      /* set by a protocol none of whose waits depend on disk samples */
+	bool expects;	      /* it asks for heartbeats at every tick */
+	uint32_t slow_count;  /* consecutive samples in which the own disk was the slow one */
+	replica_set heard;    /* mask: other replicas that were recently heard */
+	replica_set timely;   /* mask: replicas that were recently heard, and can take part */
+	replica_set trusted;  /* mask: the same for the lenient detector */
+	replica_set alive;    /* mask: the same for the detector in force */
+	replica_set late;     /* mask: no longer timely, but their own disks may explain that */
+	replica_set slow;     /* mask: replicas that call their disk slow, this one included */
 	replica_set recovering; /* mask: other replicas that say so */
 	replica_set rewound;	/* mask: an old number has counted despite their slow disk */
-	replica_set trusted;	/* mask: alive for the lenient detector */
 	struct leniency leniency;
-	uint64_t calm_ns; /* the last tick with a short timeout */
 	uint64_t sent_ns;
 	uint64_t asked_ns;    /* the last tick at which this replica wanted heartbeats */
 	uint64_t beating_ns;  /* since when some other replica has been heard all the time */
@@ -109,12 +110,10 @@ heartbeat_own_is_lost(const struct heartbeat *h, uint64_t sent_ns)
  * ones count for the quorum: a liar that seems to stand in for them need not take part.
  */
 static inline bool
-heartbeat_view_is_viable(
-    const struct heartbeat *h, replica_set leaders, replica_set left, bool lenient)
+heartbeat_view_is_viable(const struct heartbeat *h, replica_set leaders, replica_set left)
 {
-	replica_set alive = h->alive | (lenient ? h->trusted : 0);
-	return (leaders & ~(alive & ~left)) == 0 &&
-	       quorum_count((alive | h->late) & ~left) >= h->me->quorum;
+	return (leaders & ~(h->alive & ~left)) == 0 &&
+	       quorum_count((h->alive | h->late) & ~left) >= h->me->quorum;
 }
 
 enum { HEARTBEAT_CENSORED_PASSES = 3 };
@@ -149,27 +148,20 @@ heartbeat_timeout_ns(const struct heartbeat *h, uint32_t doublings, struct colum
 		    me->view - h->passed_view < me->config.replicas_count &&
 		    heartbeat_disks_may_hide_quorum(h, willing))
 			return me->config.view_timeout_ns << doublings;
-		if (!heartbeat_view_is_viable(
-			h, replica_bit(primary), left, leniency_applies(&h->leniency)))
+		if (!heartbeat_view_is_viable(h, replica_bit(primary), left))
 			doublings = HEARTBEAT_BACKOFF_FREE;
 	}
 	return me->config.view_timeout_ns << doublings;
 }
 
-/*
- * Call after heartbeat_tick() under a single primary. Returns whether the view may be viable, for
- * churn_tick(). While timeouts are short, nobody sends heartbeats.
- */
+/* For churn_tick() under a single primary. While timeouts are short, nobody sends heartbeats. */
 static inline bool
-heartbeat_view_judge(struct heartbeat *h, struct column asked)
+heartbeat_may_be_viable(const struct heartbeat *h, uint32_t doublings, struct column asked)
 {
 	const struct member *me = h->me;
 	replica_set primary = replica_bit(bft_primary(&me->config, me->config.instance, me->view));
-	replica_set left = column_at_least(asked, me->view + 1);
-	bool viable = !h->expects || heartbeat_view_is_viable(h, primary, left, false);
-	bool disputed = !viable && heartbeat_view_is_viable(h, primary, left, true);
-	leniency_tick(&h->leniency, me, me->view, disputed, h->calm_ns);
-	return viable || (disputed && leniency_applies(&h->leniency));
+	return doublings <= HEARTBEAT_BACKOFF_FREE ||
+	       heartbeat_view_is_viable(h, primary, column_at_least(asked, me->view + 1));
 }
 
 static inline bool

@@ -4,7 +4,7 @@
  * leader or quorum. Bad links, and liars who forward or replay messages, can mislead it for ever.
  *
  * So each mode also has a lenient detector. It trusts whoever was heard within LENIENCY_TIMEOUTS.
- * It learns nothing, and no replay makes it suspect anyone. Once the two have disagreed about
+ * It learns nothing, and no replay makes it suspect anyone. Once the two have disagreed in
  * LENIENCY_VIEWS views without service in between, the lenient one decides. Each correct replica
  * thus spoils only so many views per request by mistake.
  *
@@ -17,7 +17,7 @@
 
 enum {
 	LENIENCY_VIEWS = 32,
-	LENIENCY_TIMEOUTS = 16, /* with longer gaps, a view does not fit the longest timeout */
+	LENIENCY_TIMEOUTS = GAPS_TIMEOUTS_MAX,
 };
 
 /* Zero at first. */
@@ -43,11 +43,11 @@ leniency_trusts(const struct member *me, uint64_t heard_ns)
 }
 
 /*
- * `disputed`: only the lenient detector finds the view's leader and quorum. `service` is any value
- * that changes while clients are served, and that liars cannot keep changing otherwise.
+ * Call whenever a verdict may have changed. `disputed`: the detectors differ about some node.
+ * `service` is a value that changes while clients are served, and that liars cannot keep changing.
  */
 static inline void
-leniency_tick(
+leniency_note(
     struct leniency *l, const struct member *me, uint64_t view, bool disputed, uint64_t service)
 {
 	bool needed = leniency_applies(l) && leniency_trusts(me, l->disputed_ns);

@@ -248,6 +248,7 @@ struct minbft {
 	bool untimely; /* a batch was refused for its time since the view last made progress */
 	struct backoff backoff;
 	struct churn churn;
+	struct leniency leniency;
 	uint64_t tick_ns;
 	uint64_t tick_at_ns;
 	uint64_t tick;

@@ -50,7 +50,6 @@ next_is_untimely(const struct minbft *r)
 static replica_set
 linked_judge(struct minbft *r)
 {
-	uint32_t primary = minbft_primary(r, r->said.change);
 	replica_set linked = 0;
 	replica_set trusted = 0;
 	for (uint32_t i = 0; i < r->me.config.replicas_count; i++) {
@@ -61,12 +60,10 @@ linked_judge(struct minbft *r)
 		if (set_has(linked, i) || leniency_trusts(&r->me, r->peers[i].trusted_ns))
 			trusted |= replica_bit(i);
 	}
-	bool disputed = set_has(trusted, primary) && quorum_count(trusted) >= r->me.quorum &&
-			(!set_has(linked, primary) || quorum_count(linked) < r->me.quorum);
 	/* A censor serves other clients, so only the oldest request counts as service. */
-	leniency_tick(&r->heartbeat.leniency, &r->me, r->said.change, disputed,
+	leniency_note(&r->leniency, &r->me, r->said.change, linked != trusted,
 	    r->me.now_ns - requests_waited_ns(&r->requests));
-	return leniency_applies(&r->heartbeat.leniency) ? trusted : linked;
+	return leniency_applies(&r->leniency) ? trusted : linked;
 }
 
 /* The doubled timeout is for slow networks. A view that has visibly failed gets the plain one. */

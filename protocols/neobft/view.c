@@ -230,11 +230,19 @@ is_unlinked(const struct neobft *r, uint64_t replica)
 
 /* A slow disk is waited for, but not one that takes far longer than it ever has. */
 static bool
+disk_hangs(const struct neobft *r, const struct peer *p)
+{
+	uint64_t limit_ns = 2 * r->me.config.view_timeout_ns + 4 * p->write_ns;
+	return p->stuck_ns != 0 && r->me.now_ns - p->stuck_ns > limit_ns;
+}
+
+/* A replayed STATUS can feign a hanging disk until the next real one. */
+static bool
 may_take_part(const struct neobft *r, uint32_t replica)
 {
 	const struct peer *p = &r->peers[replica];
-	uint64_t limit_ns = 2 * r->me.config.view_timeout_ns + 4 * p->write_ns;
-	bool hangs = p->stuck_ns != 0 && r->me.now_ns - p->stuck_ns > limit_ns;
+	bool hangs = disk_hangs(r, p) &&
+		     !(leniency_applies(&r->leniency) && leniency_trusts(&r->me, p->stuck_ns));
 	return hangs ? !is_unlinked(r, replica) : is_linked(r, replica);
 }
 
@@ -557,22 +565,18 @@ is_viable(const struct neobft *r)
 	return led && quorum_count(staying) >= r->me.quorum;
 }
 
-/* Does one of the failure detectors find all the nodes that the view needs? */
+/* Does the lenient failure detector trust a node that the fast one suspects? */
 static bool
-nodes_are_heard(const struct neobft *r, bool lenient)
+is_disputed(const struct neobft *r)
 {
 	const struct source *s = &r->sources[neobft_sequencer_of(&r->me.config, r->me.view)];
-	replica_set staying = 0;
 	for (uint32_t i = 0; i < r->me.config.replicas_count; i++) {
 		const struct peer *p = &r->peers[i];
-		if (p->wish <= r->me.view &&
-		    (is_timely(r, i) || (lenient && leniency_trusts(&r->me, p->linked_ns))))
-			staying |= replica_bit(i);
+		if ((!is_timely(r, i) && leniency_trusts(&r->me, p->linked_ns)) ||
+		    (disk_hangs(r, p) && leniency_trusts(&r->me, p->stuck_ns)))
+			return true;
 	}
-	return (neobft_source_is_timely(r, s) ||
-		   (lenient && leniency_trusts(&r->me, s->answered_ns))) &&
-	       (r->active || set_has(staying, neobft_leader(r))) &&
-	       quorum_count(staying) >= r->me.quorum;
+	return !neobft_source_is_timely(r, s) && leniency_trusts(&r->me, s->answered_ns);
 }
 
 void
@@ -582,9 +586,8 @@ neobft_view_tick(struct neobft *r, struct outbox *out)
 	uint64_t calm_ns =
 	    max_u64(CHURN_CALM_TIMEOUTS * r->me.config.view_timeout_ns, 4 * neobft_timeout_ns(r));
 	bool calm = r->active && r->me.now_ns - r->change_ns >= calm_ns;
-	leniency_tick(&r->leniency, &r->me, r->me.view,
-	    !nodes_are_heard(r, false) && nodes_are_heard(r, true),
-	    calm ? r->me.now_ns : r->stable);
+	leniency_note(
+	    &r->leniency, &r->me, r->me.view, is_disputed(r), calm ? r->me.now_ns : r->stable);
 	churn_tick(&r->churn, &r->me, &r->backoff, r->me.view, is_viable(r));
 	if (!is_challenged(r))
 		r->trusted_ns = r->me.now_ns;

@@ -248,10 +248,10 @@ status_tick(struct pbft *r, struct outbox *out)
 		r->siblings.blamed_ns = r->me.now_ns;
 	bool refuses = r->active && r->refused > r->committed;
 	refuses &= r->me.now_ns >= r->signing.remembered_ns; /* else a client may be the cause */
-	bool heard =
-	    heartbeat_view_judge(&r->heartbeat, COLUMN(r->asked, r->me.config.replicas_count));
 	churn_tick(&r->churn, &r->me, &r->backoff, r->me.view,
-	    heard && !refuses && (r->active || !r->undecidable));
+	    !refuses && (r->active || !r->undecidable) &&
+		heartbeat_may_be_viable(&r->heartbeat, r->backoff.doublings,
+		    COLUMN(r->asked, r->me.config.replicas_count)));
 	if (r->active && replica_leads(r) && !r->silent && heartbeat_disk_is_slow(&r->heartbeat))
 		view_change_begin(r, r->me.view + 1,
 		    "leaves view %lu for %lu, executed %lu: its own disk is slow", out);

@@ -132,9 +132,9 @@ repair_tick(struct zyzzyva *r, struct outbox *out)
 	    &r->heartbeat, &(struct heartbeat_status){r->backoff.doublings, r->silent, moved}, out);
 	bool refuses = r->active && r->refused > r->top;
 	refuses &= r->me.now_ns >= r->signing.remembered_ns; /* else a client may be the cause */
-	bool heard = heartbeat_view_judge(&r->heartbeat, replica_asked(r));
 	churn_tick(&r->churn, &r->me, &r->backoff, r->me.view,
-	    heard && !refuses && (r->active || !leave_new_view_is_lost(r)));
+	    !refuses && (r->active || !leave_new_view_is_lost(r)) &&
+		heartbeat_may_be_viable(&r->heartbeat, r->backoff.doublings, replica_asked(r)));
 	if (replica_speaks(r) && replica_leads(r) && heartbeat_disk_is_slow(&r->heartbeat))
 		leave_begin(r, r->me.view + 1,
 		    "leaves view %lu for %lu, executed %lu: its own disk is slow", out);

@@ -65,6 +65,8 @@ bursts_stagger(struct drawer *d)
 	link_add(d, FAULT_BURSTS, correct, to, period_ns);
 	for (replica_set left = correct; left != 0; left &= left - 1)
 		link_add(d, FAULT_SLOW, left & -left, correct, below(d, 3) * period_ns / 3);
+	if (chance(d, 30))
+		link_add(d, FAULT_JITTER, correct, correct, d->timeout_ns / 2);
 	if (d->liars != 0 && chance(d, 30))
 		link_add(d, FAULT_RERUN, d->liars, correct, PICK(&d->random, 10, 100));
 }

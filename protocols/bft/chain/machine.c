@@ -118,6 +118,7 @@ chain_init(struct chain *r, const struct protocol_config *config, const struct c
 	member_init(&r->me, config);
 	fetch_init(&r->fetcher, &r->me, FETCH_ANSWERS);
 	heartbeat_init(&r->heartbeat, &r->me, CHAIN_HEARTBEAT);
+	r->heartbeat.view = &r->view;
 	check(rules->size >= sizeof(*r) && rules->vote != NULL);
 	/* For votes to all with on_certified(), set votes_to_all instead of final_type. */
 	check(

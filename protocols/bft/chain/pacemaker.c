@@ -77,7 +77,7 @@ proposal_has_failed(const struct chain *r, uint64_t view)
 }
 
 static bool
-view_is_viable(const struct chain *r, uint64_t view, bool lenient)
+view_is_viable(const struct chain *r, uint64_t view)
 {
 	if (proposal_has_failed(r, view))
 		return false;
@@ -97,18 +97,7 @@ view_is_viable(const struct chain *r, uint64_t view, bool lenient)
 	writing &= ~column_at_least(COLUMN(r->heartbeat.disk_ns, given_up.count),
 	    r->me.config.view_timeout_ns << BACKOFF_DOUBLINGS_MAX);
 	needed &= ~writing | left;
-	return heartbeat_view_is_viable(&r->heartbeat, needed, left, lenient);
-}
-
-void
-pacemaker_tick(struct chain *r)
-{
-	struct heartbeat *h = &r->heartbeat;
-	r->cut_short = h->expects ? r->cut_short : 0;
-	r->misjudged = r->cut_short & (r->misjudged | h->alive);
-	bool disputed =
-	    h->expects && !view_is_viable(r, r->view, false) && view_is_viable(r, r->view, true);
-	leniency_tick(&h->leniency, &r->me, r->view, disputed, h->calm_ns);
+	return heartbeat_view_is_viable(&r->heartbeat, needed, left);
 }
 
 static uint64_t
@@ -126,8 +115,7 @@ static uint64_t
 patience(const struct chain *r, uint64_t view)
 {
 	uint64_t whole_ns = r->me.config.view_timeout_ns;
-	if (r->backoff.doublings > HEARTBEAT_BACKOFF_FREE &&
-	    !view_is_viable(r, view, leniency_applies(&r->heartbeat.leniency)))
+	if (r->backoff.doublings > HEARTBEAT_BACKOFF_FREE && !view_is_viable(r, view))
 		return whole_ns << HEARTBEAT_BACKOFF_FREE;
 	/* It grows anew after each commit, or a liar would get an outage's timeout in every turn.
 	 */

@@ -665,8 +665,6 @@ void pacemaker_on_tc(struct chain *r, const struct tc *tc, struct outbox *out);
 /* The highest certificates have changed: goes on to the view after them. */
 void pacemaker_enter(struct chain *r, bool failed, struct outbox *out);
 void pacemaker_on_commit(struct chain *r);
-/* After heartbeat_tick(): learns from the failure detector's mistakes. */
-void pacemaker_tick(struct chain *r);
 /* Something waits to be done, so somebody has to do something about it. */
 bool pacemaker_waits(const struct chain *r);
 /* Has a leader that stays kept somebody waiting for too long? It then gets no vote. */

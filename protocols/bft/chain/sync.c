@@ -638,7 +638,8 @@ sync_tick(struct chain *r, struct outbox *out)
 	heartbeat_tick(
 	    &r->heartbeat, &(struct heartbeat_status){r->backoff.doublings, r->silent, moved}, out);
 	r->suspects |= r->heartbeat.slow;
-	pacemaker_tick(r);
+	r->cut_short = r->backoff.doublings > HEARTBEAT_BACKOFF_FREE ? r->cut_short : 0;
+	r->misjudged = r->cut_short & (r->misjudged | r->heartbeat.alive);
 	/* A leader that would stay gives up its next view, as after a crash. */
 	if (r->me.config.stable_leader && heartbeat_disk_is_slow(&r->heartbeat) &&
 	    leads(r, r->view))

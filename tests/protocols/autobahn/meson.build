@@ -10,8 +10,10 @@ test('autobahn_slow_leader', sim_here,
   args: ['-m', 'autobahn', '--faults', 'attacks', '--seed', '24'],
   suite: ['sim', 'simulated'], timeout: 300, env: untouched)
 # An equivocator's turns run into the timeout.
-test('autobahn_failed_turns', sim_here, args: ['--replay', files('failed_turns.schedule')],
-  suite: ['sim', 'simulated'], timeout: 300, env: untouched)
+foreach name : ['failed_turns', 'flickering_absence']
+  test('autobahn_' + name, sim_here, args: ['--replay', files(name + '.schedule')],
+    suite: ['sim', 'simulated'], timeout: 300, env: untouched)
+endforeach
 # Relays of overdue requests must not take the whole uplink.
 test('autobahn_relay_storm', sim_here,
   args: ['-m', 'autobahn', '--faults', 'none', '--plain', '-f', '2', '-t', '64', '-w', 'echo',

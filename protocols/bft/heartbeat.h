@@ -15,8 +15,8 @@
 #ifndef OSKR_PROTOCOLS_COMMON_WIRE_HEARTBEAT_H
 #define OSKR_PROTOCOLS_COMMON_WIRE_HEARTBEAT_H
 
-#include "protocols/bft/leniency.h"
 #include "protocols/bft/resignation.h"
+#include "protocols/common/leniency.h"
 #include "protocols/common/timers.h"
 
 enum { HEARTBEAT_BACKOFF_FREE = 1 }; /* doublings that a view gets without heartbeats */

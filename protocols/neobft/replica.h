@@ -25,9 +25,9 @@
 
 #include "protocols/bft/churn.h"
 #include "protocols/bft/lag.h"
-#include "protocols/bft/leniency.h"
 #include "protocols/bft/signers.h"
 #include "protocols/common/fetch.h"
+#include "protocols/common/leniency.h"
 #include "protocols/common/timers.h"
 #include "protocols/neobft/mutant.h"
 #include "protocols/neobft/neobft.h"
@@ -345,7 +345,7 @@ void neobft_source_on_tick(struct neobft *r, const struct message_header *h, str
 /* Once per tick: sends the PINGs that are due. */
 void neobft_source_ping(struct neobft *r, struct outbox *out);
 /* Has it both sent and received lately? */
-/* By the fast failure detector; by the one in force (bft/leniency.h). */
+/* By the fast failure detector; by the one in force (common/leniency.h). */
 bool neobft_source_is_timely(const struct neobft *r, const struct source *s);
 bool neobft_source_is_alive(const struct neobft *r, const struct source *s);
 /* Passes a client's request on to the view's sequencer, which alone can authenticate it. */

@@ -561,7 +561,8 @@ latency_judge(struct sim *sim)
 		return;
 	/* Segments that find no reassembly buffer are lost, and that does take a timer. */
 	if (sim->plan.protocol.request_size_max > sim->plan.envelope_size &&
-	    sim->plan.assemblies_count < 2 * sim->options.clients * sim->replicas_count)
+	    sim->plan.assemblies_count <
+		2 * sim->options.clients * (sim->replicas_count + sim->sequencers_count - 1U))
 		return;
 	elapse(sim, CALM_TIMEOUTS * sim->options.view_timeout_ns);
 	for (uint32_t i = 0; i < SPEED_ROUNDS; i++) {

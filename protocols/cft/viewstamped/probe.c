@@ -53,7 +53,22 @@ vr_probe_alive_ns(const struct vr *r)
 	    vr_leads(r) ? TIME_NEVER : alive_ns(r, r->vitals.peers[vr_primary(r)].fit_ns);
 	if (r->hooks.sequencer_ns == NULL || !r->active)
 		return at_ns;
-	return min_u64(at_ns, alive_ns(r, r->hooks.sequencer_ns(r)));
+	uint64_t heard_ns = r->hooks.sequencer_ns(r);
+	uint64_t timeouts = leniency_applies(&r->leniency) ? LENIENCY_TIMEOUTS : 0;
+	return min_u64(at_ns,
+	    max_u64(alive_ns(r, heard_ns), heard_ns + timeouts * r->me.config.view_timeout_ns));
+}
+
+void
+vr_probe_sequencer_judge(struct vr *r)
+{
+	if (r->hooks.sequencer_ns == NULL || !r->active)
+		return;
+	uint64_t heard_ns = r->hooks.sequencer_ns(r);
+	bool disputed = r->requests.pool.count > 0 && alive_ns(r, heard_ns) <= r->me.now_ns &&
+			leniency_trusts(&r->me, heard_ns);
+	leniency_note(&r->leniency, &r->me, r->me.view, disputed,
+	    r->me.now_ns - requests_waited_ns(&r->requests));
 }
 
 static bool
@@ -174,6 +189,7 @@ vr_probe_tick(struct vr *r, struct outbox *out)
 		r->led = false;
 	}
 	complaints_tick(r, out);
+	vr_probe_sequencer_judge(r);
 	/* No commit may come to end a wish that only the primary's silence has caused. */
 	bool suspects = r->wanted > r->me.view && vr_view_is_idle_backup(r);
 	uint64_t fit_ns = r->vitals.peers[vr_primary(r)].fit_ns;

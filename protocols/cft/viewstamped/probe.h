@@ -23,5 +23,7 @@ void vr_probe_on_complaint(struct vr *r);
 void vr_probe_tick(struct vr *r, struct outbox *out);
 /* Until when this view's primary and sequencer count as alive. Only while `backoff` is not 0. */
 uint64_t vr_probe_alive_ns(const struct vr *r);
+/* Counts the views in which the sequencer falls silent: its TICKs may queue behind requests. */
+void vr_probe_sequencer_judge(struct vr *r);
 
 #endif

@@ -16,6 +16,7 @@
 #include "protocols/cft/viewstamped/mutant.h"
 #include "protocols/cft/viewstamped/probe.h"
 #include "protocols/cft/viewstamped/wire.h"
+#include "protocols/common/leniency.h"
 #include "protocols/common/progress.h"
 #include "protocols/common/reads.h"
 #include "protocols/common/siblings.h"
@@ -183,7 +184,8 @@ struct vr {
 		uint64_t view;	     /* the last of them */
 		uint64_t longest_ns; /* of those silences */
 	} mistakes;
-	uint64_t paused_ns; /* when a tick was last late */
+	struct leniency leniency; /* towards the sequencer */
+	uint64_t paused_ns;	  /* when a tick was last late */
 	struct backoff backoff;
 	uint64_t credited; /* the last slot that counted as progress for `backoff` */
 	struct {
@@ -381,6 +383,9 @@ vr_order_on_progress(struct vr *r)
 	if (settled <= r->credited)
 		return;
 	r->credited = settled;
+	/* Catching up in a view change shows nothing, and probes need a doubled timeout. */
+	if (!r->active)
+		return;
 	uint64_t least_ns = r->me.now_ns < r->calm_ns ? busy_ns : 0;
 	if (r->backoff.doublings > 0)
 		least_ns = max_u64(least_ns, VR_TIMEOUT_COMMITS * vitals_latency_ns(&r->vitals));

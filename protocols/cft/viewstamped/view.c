@@ -153,6 +153,7 @@ siblings_are_late(const struct vr *r)
 void
 vr_view_on_timer(struct vr *r, struct outbox *out)
 {
+	vr_probe_sequencer_judge(r);
 	/* Others may lack what this replica has, and wait for the same primary in vain. */
 	bool alone = !vr_view_is_doubted(r) || !RULE(VR_OTHERS_UNHEARD);
 	if (siblings_are_late(r) && alone) {

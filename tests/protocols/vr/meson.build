@@ -21,7 +21,7 @@ if once and store_built
     suite: 'e2e', timeout: 300, env: untouched)
 endif
 foreach name : ['deposed', 'rare_complaints', 'staggered', 'idle_laggard', 'unasked_transfer',
-  'older_offer']
+  'older_offer', 'source_dies']
   test('vr_' + name, sim_here, args: ['--replay', files(name + '.schedule')],
     suite: ['sim', 'simulated'], timeout: 300, env: untouched)
 endforeach

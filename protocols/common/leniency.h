@@ -3,15 +3,15 @@
  * Keeps liveness independent of a fast failure detector, which cuts short the views of a dead
  * leader or quorum. Bad links, and liars who forward or replay messages, can mislead it for ever.
  *
- * So each mode also has a lenient detector. It trusts whoever was heard within LENIENCY_TIMEOUTS.
+ * So there is a lenient detector beside it. It trusts whoever was heard within LENIENCY_TIMEOUTS.
  * It learns nothing, and no replay makes it suspect anyone. Once the two have disagreed in
  * LENIENCY_VIEWS views without service in between, the lenient one decides. Each correct replica
  * thus spoils only so many views per request by mistake.
  *
  * The struct belongs to one machine; one core.
  */
-#ifndef OSKR_PROTOCOLS_BFT_LENIENCY_H
-#define OSKR_PROTOCOLS_BFT_LENIENCY_H
+#ifndef OSKR_PROTOCOLS_COMMON_LENIENCY_H
+#define OSKR_PROTOCOLS_COMMON_LENIENCY_H
 
 #include "protocols/common/timers.h"
 

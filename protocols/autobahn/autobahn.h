@@ -55,7 +55,7 @@ struct autobahn_status {
 	uint64_t stable;
 	uint64_t nonce;	  /* not 0: the sender has lost its memory, and asks for a FLOOR */
 	uint64_t floor;	  /* not 0: it recovers once this slot is committed */
-	uint64_t resigns; /* 1: it is about to stop, or hears no quorum */
+	uint64_t resigns; /* 1: it is about to stop, or hears no quorum; 2: only lately */
 };
 
 /* Rules that tests break: see common/mutant.h. */

@@ -4,6 +4,7 @@
 #include "protocols/bft/questions.h"
 
 enum { STATUS_TICKS = 4, FETCH_SLOTS = 32 };
+enum { RESIGNS = 1, RESIGNS_HASTILY = 2 }; /* the lenient detector ignores the latter */
 
 static struct column
 commits_of_peers(const struct autobahn *r)
@@ -13,21 +14,23 @@ commits_of_peers(const struct autobahn *r)
 
 /* Others still hear such a replica, and would give its views their longest timeout. */
 static bool
-is_deaf(const struct autobahn *r)
+is_deaf(const struct autobahn *r, uint64_t timeouts)
 {
 	replica_set heard = column_at_least(COLUMN_OF(r->peers, tick, r->me.config.replicas_count),
-	    r->tick - min_u64(r->tick, 2ULL * LANES_TICKS));
+	    r->tick - min_u64(r->tick, timeouts * LANES_TICKS));
 	return set_count(heard | replica_bit(r->me.config.self)) < r->me.quorum;
 }
 
 static void
 status_send(struct autobahn *r, struct outbox *out)
 {
+	bool resigns = r->me.now_ns < r->resigned_ns || is_deaf(r, LENIENCY_TIMEOUTS);
+	uint64_t hasty = is_deaf(r, 2) ? RESIGNS_HASTILY : 0;
 	const struct autobahn_status status = {.committed = r->committed,
 	    .stable = r->checkpoints.stable,
 	    .nonce = r->recovering ? r->nonce : 0,
 	    .floor = r->floor,
-	    .resigns = r->me.now_ns < r->resigned_ns || is_deaf(r)};
+	    .resigns = resigns ? RESIGNS : hasty};
 	const struct draft draft = {.type = AUTOBAHN_STATUS,
 	    .flags = SEND_FREE,
 	    .body_size = sizeof(status),
@@ -50,7 +53,7 @@ absent_update(struct autobahn *r)
 	replica_set trusted = 0;
 	for (replica_set left = r->suspected; left != 0; left &= left - 1) {
 		const struct autobahn_peer *peer = &r->peers[set_first(left)];
-		if (leniency_trusts(&r->me, max_u64(peer->heard_ns, peer->left_ns)))
+		if (leniency_trusts(&r->me, max_u64(peer->heard_ns, peer->trusted_ns)))
 			trusted |= left & -left;
 	}
 	r->served_ns = r->starved ? r->served_ns : r->me.now_ns;
@@ -97,6 +100,8 @@ autobahn_on_status(struct autobahn *r, const struct message *m, struct outbox *o
 	replica_set from = replica_bit(m->header->sender);
 	bool present = status->nonce == 0 && status->resigns == 0;
 	peer->tick = r->tick;
+	if (status->nonce == 0 && status->resigns == RESIGNS_HASTILY)
+		peer->trusted_ns = r->me.now_ns;
 	if (question_is_newest(&peer->newest, m->header->seq) && !present)
 		r->suspected |= from;
 	if (present) {

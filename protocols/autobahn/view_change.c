@@ -205,7 +205,7 @@ autobahn_on_timeout(struct autobahn *r, const struct message *m, struct outbox *
 		return;
 	if (h->view > in->timeouts[h->sender].header.view) {
 		in->timeouts[h->sender] = timeout;
-		r->peers[h->sender].left_ns = r->me.now_ns;
+		r->peers[h->sender].trusted_ns = r->me.now_ns;
 	}
 	struct column views = COLUMN_OF(in->timeouts, header.view, r->me.config.replicas_count);
 	uint64_t joined = column_reached_by(views, quorum_weak(r->me.config.faults));

@@ -6,7 +6,7 @@
 #include "engine/api/quorum.h"
 #include "engine/base/random.h"
 #include "protocols/cft/clocks.h"
-#include "protocols/common/numbers.h"
+#include "protocols/common/timers.h"
 
 enum {
 	TICKS_PER_TIMEOUT = 128, /* of the view: the first TICK comes so soon after a request */
@@ -220,7 +220,7 @@ session_begin(struct sequencer *s, uint64_t session, uint64_t batch_count_max, s
 static void
 session_pause(struct sequencer *s, uint64_t now_ns, uint64_t span_ns, struct outbox *out)
 {
-	s->resume_ns = now_ns + min_u64(span_ns, s->config.view_timeout_ns);
+	s->resume_ns = now_ns + min_u64(span_ns, GAPS_TIMEOUTS_MAX * s->config.view_timeout_ns);
 	stamped(s, MESSAGE_TICK, 0, out);
 }
 

@@ -24,31 +24,11 @@ fastpaxos_abstain(struct vr *r, uint64_t end, struct outbox *out)
 		fastpaxos_pad(r, last, out);
 }
 
-/* Since when the request's client has been waiting in the pool, or the present time. */
-static uint64_t
-pooled_ns(const struct vr *r, const struct message *m)
-{
-	const struct message_header *request = (const void *)batch_cursor(m->body, m->body_size).at;
-	const struct client_state *c = requests_client(&r->requests, request->sender);
-	bool waits = c->cell != 0 && request->seq > c->executed;
-	return waits ? r->requests.pool.cells[c->cell - 1].arrived_ns : r->me.now_ns;
-}
-
 /* Each copy of a large request may trail later numbers, so in the end it gets a slot anyway. */
 static bool
 is_overdue(const struct vr *r, const struct message *m)
 {
-	return r->me.now_ns - pooled_ns(r, m) > r->me.config.view_timeout_ns;
-}
-
-/* Prompt clients can keep the log full, so half of it is for requests older than the view. */
-static bool
-has_room(const struct vr *r, const struct message *m, uint64_t seq)
-{
-	if (fastpaxos_fits(r, seq + specpaxos_of(r)->tentative_max / 2))
-		return true;
-	bool reserved = r->me.now_ns - requests_waited_ns(&r->requests) < r->change_ns;
-	return fastpaxos_fits(r, seq) && (!reserved || pooled_ns(r, m) < r->change_ns);
+	return specpaxos_waited_ns(r, m) > r->me.config.view_timeout_ns;
 }
 
 /*
@@ -96,7 +76,7 @@ leader_vote(struct vr *r, const struct message *m, uint64_t seq, struct outbox *
 	 */
 	if (seq > f->stream.base + f->highest)
 		f->stream.base = seq - f->highest;
-	if (!has_room(r, m, seq)) {
+	if (!fastpaxos_fits(r, seq + specpaxos_reserved(r, m))) {
 		f->stream.base--;
 		return;
 	}
@@ -110,7 +90,7 @@ static void
 follower_vote(struct vr *r, const struct message *m, uint64_t seq, struct outbox *out)
 {
 	struct fastpaxos *f = fastpaxos_of(r);
-	if (seq > r->log.last && !has_room(r, m, seq)) {
+	if (seq > r->log.last && !fastpaxos_fits(r, seq + specpaxos_reserved(r, m))) {
 		f->realigns = true;
 		return;
 	}

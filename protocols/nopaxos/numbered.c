@@ -112,7 +112,9 @@ nopaxos_pause_ns(const struct vr *r)
 void
 nopaxos_pause(struct vr *r, struct outbox *out)
 {
-	const struct sequencer_order order = {.pause_ns = PAUSE_TICKS * r->tick_ns};
+	/* On a link that delivers in bursts, the pause must last until the next. */
+	const struct sequencer_order order = {
+	    .pause_ns = PAUSE_TICKS * r->tick_ns + sequenced_gap_ns(r)};
 	nopaxos_of(r)->pause_ns = r->me.now_ns + r->tick_ns;
 	overrun_follow(r);
 	if (nopaxos_of(r)->pause_ns != 0)
@@ -222,6 +224,11 @@ noops_write(struct vr *r, struct outbox *out)
 		n->noop_last = seq;
 		n->noops++;
 	}
+	/* Relays may have been given up. Over gaps they are paced, so the oldest then get in. */
+	if (requests_waited_ns(&r->requests) > r->me.config.view_timeout_ns
+						   << BACKOFF_DOUBLINGS_MAX &&
+	    sequenced_gap_ns(r) != 0)
+		pool_requeue(&r->requests.pool);
 	nopaxos_advance(r, out);
 	nopaxos_remember_noops(r, first, r->log.last, NULL, out);
 	sequenced_sync_send(r, member_others(&r->me), out);

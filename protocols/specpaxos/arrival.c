@@ -127,6 +127,15 @@ specpaxos_is_known(const struct vr *r, const struct message_header *request)
 	return marked || (request->seq <= c->executed && requests_is_settled(&r->requests, c));
 }
 
+uint64_t
+specpaxos_waited_ns(const struct vr *r, const struct message *m)
+{
+	const struct message_header *request = (const void *)batch_cursor(m->body, m->body_size).at;
+	const struct client_state *c = requests_client(&r->requests, request->sender);
+	bool waits = c->cell != 0 && request->seq > c->executed;
+	return waits ? r->me.now_ns - r->requests.pool.cells[c->cell - 1].arrived_ns : 0;
+}
+
 /* An entry at the end of the own log; without a request where `size` is 0. */
 static void
 entry_put(struct vr *r, const uint8_t *batch, uint32_t size, struct outbox *out)
@@ -160,7 +169,8 @@ specpaxos_on_stamp(struct vr *r, const struct event *event, struct outbox *out)
 	uint64_t seq = r->log.last + 1;
 	/* Clients ask it next, and only one that has a session passes anything on. */
 	sequenced_of(r)->sequencer = m->header->sender - r->me.config.replicas_count;
-	if (!r->active || specpaxos_is_known(r, (const void *)cursor.at) || !vr_log_fits(r, seq) ||
+	uint64_t end = seq + specpaxos_reserved(r, m);
+	if (!r->active || specpaxos_is_known(r, (const void *)cursor.at) || !vr_log_fits(r, end) ||
 	    (!vr_leads(r) && seq > r->exact + a->tentative_max))
 		return;
 	entry_put(r, m->body, m->body_size, out);

@@ -63,6 +63,9 @@ bursts_stagger(struct drawer *d)
 	replica_set correct = d->replicas & ~d->liars;
 	replica_set to = correct | (chance(d, 30) ? d->sequencers : 0);
 	link_add(d, FAULT_BURSTS, correct, to, period_ns);
+	if (d->sequencers != 0 && chance(d, 20))
+		link_add(
+		    d, FAULT_BURSTS, d->sequencers, correct, (1 + below(d, 5)) * d->timeout_ns);
 	for (replica_set left = correct; left != 0; left &= left - 1)
 		link_add(d, FAULT_SLOW, left & -left, correct, below(d, 3) * period_ns / 3);
 	if (chance(d, 30))

@@ -48,8 +48,10 @@ struct sequenced {
 	bool announced;	       /* the leader has told its followers of `life` */
 	uint64_t synced;       /* the end of the log in the leader's last SYNC */
 	uint64_t synced_ns;
-	uint64_t begun_ns;  /* when this replica entered its view; 0: it is still in the first */
-	uint64_t detour_ns; /* when a request last came that was not sent to a sequencer */
+	uint64_t begun_ns;   /* when this replica entered its view; 0: it is still in the first */
+	uint64_t detour_ns;  /* when a request last came that was not sent to a sequencer */
+	uint64_t relayed;    /* the slot that the last relay may get */
+	uint64_t relayed_ns; /* until then it may be held up by a link with gaps */
 	uint32_t checkpoints_count;
 	struct sequenced_checkpoint checkpoints[SEQUENCED_CHECKPOINTS_MAX];
 	uint8_t *bundles;
@@ -102,6 +104,13 @@ void sequenced_on_leave(struct vr *r);
 void sequenced_on_enter(struct vr *r);
 replica_set sequenced_sequencer(const struct vr *r);
 uint64_t sequenced_sequencer_ns(const struct vr *r);
+
+/* How long a message to the sequencer may wait for a burst. One bad follower does not count. */
+static inline uint64_t
+sequenced_gap_ns(const struct vr *r)
+{
+	return r->vitals.gap_ns == 0 ? 0 : min_u64(r->vitals.gap_ns, vitals_latency_ns(&r->vitals));
+}
 
 /* A stamp of this view's session: can the replica use it? A follower can while it takes the log. */
 static inline bool

@@ -163,6 +163,10 @@ sequenced_relay_ns(const struct vr *r)
 	/* What comes back to a full log is lost. In NOPaxos it would fill the next view's, too. */
 	if (!vr_log_fits(r, max_u64(r->heard, r->log.last) + 1))
 		return TIME_NEVER;
+	const struct sequenced *s = sequenced_of(r);
+	if (r->me.now_ns < s->relayed_ns && s->relayed > r->log.last &&
+	    !vr_log_fits(r, s->relayed + 1))
+		return s->relayed_ns;
 	uint64_t oldest_ns = requests_oldest_ns(&r->requests);
 	if (oldest_ns <= sequenced_of(r)->begun_ns || oldest_ns <= sequenced_of(r)->detour_ns ||
 	    oldest_ns == TIME_NEVER)
@@ -179,4 +183,8 @@ sequenced_relay(struct vr *r, struct outbox *out)
 	struct send *send = outbox_send(out, sequenced_sequencer(r));
 	outbox_relay(out, send, pool_request(pool, at - 1));
 	pool_order(pool, at - 1);
+	struct sequenced *s = sequenced_of(r);
+	uint64_t last = max_u64(r->heard, r->log.last);
+	s->relayed = max_u64(last, r->me.now_ns < s->relayed_ns ? s->relayed : 0) + 1;
+	s->relayed_ns = r->me.now_ns + 2 * sequenced_gap_ns(r);
 }

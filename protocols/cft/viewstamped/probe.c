@@ -67,8 +67,9 @@ vr_probe_sequencer_judge(struct vr *r)
 	uint64_t heard_ns = r->hooks.sequencer_ns(r);
 	bool disputed = r->requests.pool.count > 0 && alive_ns(r, heard_ns) <= r->me.now_ns &&
 			leniency_trusts(&r->me, heard_ns);
+	/* Speculation empties the pool, too. Only commits bring the timeout back down. */
 	leniency_note(&r->leniency, &r->me, r->me.view, disputed,
-	    r->me.now_ns - requests_waited_ns(&r->requests));
+	    r->backoff.doublings == 0 ? r->me.now_ns : 0);
 }
 
 static bool

@@ -76,7 +76,7 @@ pause_takes_no_numbers(void)
 	expect(MESSAGE_TICK, 4, 1);
 	request(SLOT, 2, 8);
 	expect_nothing(replica);
-	arrive(replica, 1000 + config.view_timeout_ns);
+	arrive(replica, 1000 + 10 * config.view_timeout_ns);
 	expect(MESSAGE_ORDERED, 4, 2);
 	rig_close(replica);
 }

@@ -6,7 +6,8 @@ protocol_scenarios += {
 protocol_mutants += {
   'mutants_nopaxos': files('unit_mutants_nopaxos.c'),
 }
-foreach name : ['late_client', 'late_requests', 'queued_ticks']
+foreach name : ['late_client', 'late_requests', 'queued_ticks', 'bursty_pauses',
+  'speculation_is_no_service']
   test('nopaxos_' + name, sim_here, args: ['--replay', files(name + '.schedule')],
     suite: ['sim', 'simulated'], timeout: 300, env: untouched)
 endforeach

@@ -7,3 +7,5 @@ protocol_scenarios += {
 protocol_mutants += {
   'mutants_arrival': files('unit_mutants_arrival.c'),
 }
+test('specpaxos_full_log', sim_here, args: ['--replay', files('full_log.schedule')],
+  suite: ['sim', 'simulated'], timeout: 300, env: untouched)

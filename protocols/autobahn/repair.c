@@ -52,8 +52,7 @@ absent_update(struct autobahn *r)
 {
 	replica_set trusted = 0;
 	for (replica_set left = r->suspected; left != 0; left &= left - 1) {
-		const struct autobahn_peer *peer = &r->peers[set_first(left)];
-		if (leniency_trusts(&r->me, max_u64(peer->heard_ns, peer->trusted_ns)))
+		if (leniency_trusts(&r->me, r->peers[set_first(left)].trusted_ns))
 			trusted |= left & -left;
 	}
 	r->served_ns = r->starved ? r->served_ns : r->me.now_ns;
@@ -100,10 +99,12 @@ autobahn_on_status(struct autobahn *r, const struct message *m, struct outbox *o
 	replica_set from = replica_bit(m->header->sender);
 	bool present = status->nonce == 0 && status->resigns == 0;
 	peer->tick = r->tick;
-	if (status->nonce == 0 && status->resigns == RESIGNS_HASTILY)
-		peer->trusted_ns = r->me.now_ns;
-	if (question_is_newest(&peer->newest, m->header->seq) && !present)
+	if (question_is_newest(&peer->newest, m->header->seq) && !present) {
 		r->suspected |= from;
+		peer->trusted_ns = 0;
+	}
+	if (status->nonce == 0 && status->resigns != RESIGNS)
+		peer->trusted_ns = r->me.now_ns;
 	if (present) {
 		/* Jitter leaves gaps only now and then, so none is forgotten while slots fail. */
 		uint64_t timeout_ns = r->me.config.view_timeout_ns;

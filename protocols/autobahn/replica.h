@@ -76,7 +76,7 @@ struct autobahn_peer {
 	uint64_t newest;     /* the number of its last STATUS */
 	uint64_t tick;	     /* at its last STATUS */
 	uint64_t heard_ns;   /* its last STATUS that made it present */
-	uint64_t trusted_ns; /* its last other sign of life, for the lenient detector */
+	uint64_t trusted_ns; /* its last sign of life, for the lenient detector */
 	struct gaps gaps;
 	uint64_t floor;	     /* by its FLOOR; 0: it has not answered */
 	uint64_t serve_next; /* slots that it fetches */

@@ -26,6 +26,8 @@ struct leniency {
 	uint64_t view;	      /* the last of them */
 	uint64_t disputed_ns; /* the last dispute */
 	uint64_t service;     /* as of then */
+	uint64_t noted_ns;
+	uint64_t woken_ns; /* the end of this replica's last pause */
 };
 
 static inline bool
@@ -43,7 +45,7 @@ leniency_trusts(const struct member *me, uint64_t heard_ns)
 }
 
 /*
- * Call whenever a verdict may have changed. `disputed`: the detectors differ about some node.
+ * Call at each tick, and when a verdict changes. `disputed`: the detectors differ about some node.
  * `service` is a value that changes while clients are served, and that liars cannot keep changing.
  */
 static inline void
@@ -53,7 +55,11 @@ leniency_note(
 	bool needed = leniency_applies(l) && leniency_trusts(me, l->disputed_ns);
 	if (service != l->service && !needed)
 		l->count = 0;
-	if (!disputed)
+	/* After a pause of its own, everybody seems to have been silent. */
+	if (me->now_ns - l->noted_ns > me->config.view_timeout_ns)
+		l->woken_ns = me->now_ns;
+	l->noted_ns = me->now_ns;
+	if (!disputed || leniency_trusts(me, l->woken_ns))
 		return;
 	l->count += view != l->view && !leniency_applies(l);
 	l->view = view;

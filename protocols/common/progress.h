@@ -95,17 +95,6 @@ progress_range_max(const struct protocol_config *config)
 	return far > PROGRESS_RANGE_MAX ? far : PROGRESS_RANGE_MAX;
 }
 
-/*
- * An instance whose log is full asks only once per timeout, in case a state is offered. The entries
- * that it gets in vain could displace, in reassembly, those of the sibling that it waits for.
- */
-static inline bool
-progress_yields(const struct progress_gap *gap, const struct member *me)
-{
-	return me->config.instances_count > 1 &&
-	       me->now_ns - gap->asked_ns < me->config.view_timeout_ns;
-}
-
 /* Entries are missing from `seq` on. True: ask for those up to gap->end now. */
 static inline bool
 progress_ask(struct progress_gap *gap, const struct log *log, uint64_t seq)

@@ -201,7 +201,7 @@ static void
 slow_sample(struct chain *r, replica_set alive)
 {
 	const struct message_header probe = {.seq = r->me.now_ns};
-	r->heartbeat.alive = alive;
+	r->heartbeat.alive = r->heartbeat.timely = alive;
 	r->heartbeat.writing_ns = probe.seq;
 	r->me.now_ns += rig.config.view_timeout_ns;
 	heartbeat_on_message(&r->heartbeat, &(struct message){.header = &probe, .own = true}, false,

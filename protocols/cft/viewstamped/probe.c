@@ -62,11 +62,11 @@ vr_probe_alive_ns(const struct vr *r)
 void
 vr_probe_sequencer_judge(struct vr *r)
 {
-	if (r->hooks.sequencer_ns == NULL || !r->active)
+	if (r->hooks.sequencer_ns == NULL)
 		return;
 	uint64_t heard_ns = r->hooks.sequencer_ns(r);
-	bool disputed = r->requests.pool.count > 0 && alive_ns(r, heard_ns) <= r->me.now_ns &&
-			leniency_trusts(&r->me, heard_ns);
+	bool disputed = r->active && r->requests.pool.count > 0 &&
+			alive_ns(r, heard_ns) <= r->me.now_ns && leniency_trusts(&r->me, heard_ns);
 	/* Speculation empties the pool, too. Only commits bring the timeout back down. */
 	leniency_note(&r->leniency, &r->me, r->me.view, disputed,
 	    r->backoff.doublings == 0 ? r->me.now_ns : 0);

@@ -57,8 +57,6 @@ fetch_say(struct vr *r, struct progress_range range, replica_set to, struct outb
 void
 vr_repair_fetch(struct vr *r, uint64_t seq, struct outbox *out)
 {
-	if (!vr_log_fits(r, seq) && progress_yields(&r->gap, &r->me))
-		return;
 	/* Retries fall on ticks, which are rounded down. */
 	if (r->me.now_ns - r->gap.asked_ns >=
 	    VR_TICKS_PER_TIMEOUT / PROGRESS_RETRY_PART * r->tick_ns)

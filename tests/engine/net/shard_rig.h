@@ -296,7 +296,8 @@ struct rig_options {
 	uint32_t machines_count;
 	uint64_t own_mask;
 	uint32_t message_size_max;
-	bool owner; /* it has messages of its own */
+	bool scarce; /* one reassembly buffer for each peer */
+	bool owner;  /* it has messages of its own */
 };
 
 static enum verdict
@@ -340,7 +341,7 @@ rig_open(uint32_t index, const struct rig_options *options)
 	    .envelope_size = ENVELOPE_SIZE,
 	    .message_size_max = options->message_size_max,
 	    .large_count = SEGMENTER_LENT_DEFAULT,
-	    .assemblies_count = 16,
+	    .assemblies_count = options->scarce ? 2 * REPLICAS : 16,
 	    .crypto_ops = &fake_crypto,
 	    .io = {.self = &rig->io, .refill = fake_refill, .transmit = fake_transmit},
 	    .drain = fake_drain,

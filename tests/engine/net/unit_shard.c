@@ -348,6 +348,29 @@ settle(struct rig *rig, uint64_t now_ns)
 }
 
 static void
+large_messages_share_one_buffer(void)
+{
+	struct rig_options options = {.machines_count = 1,
+	    .own_mask = 1,
+	    .message_size_max = MESSAGE_SIZE_MAX,
+	    .scarce = true};
+	struct rig *a = rig_open(0, &options);
+	options.self = 1;
+	options.own_mask = 2;
+	struct rig *b = rig_open(1, &options);
+	struct burst burst = {0};
+	for (uint64_t seq = 1; seq <= 4; seq++)
+		burst_add(&burst, &(struct command){.to = 2, .large_size = 3000}, seq);
+	burst_run(a, &burst, 5);
+	settle(a, 5);
+	carry(a, b, 2, 6, UINT32_MAX);
+	CU_ASSERT_EQUAL(b->steps_count, 4);
+	CU_ASSERT_EQUAL(drops(b, SHARD_DROP_SEGMENT), 0);
+	rig_close(a);
+	rig_close(b);
+}
+
+static void
 large_messages_arrive(void)
 {
 	struct rig *a = rig_open_large(0);
@@ -638,6 +661,7 @@ static const struct unit_story stories[] = {
     {"deliveries and completions are drained", deliveries_and_completions_are_drained},
     {"what is urgent goes first", what_is_urgent_goes_first},
     {"large messages arrive", large_messages_arrive},
+    {"large messages share one buffer", large_messages_share_one_buffer},
     {"a lost segment is repaired", a_lost_segment_is_repaired},
     {"large to oneself and others", large_to_oneself_and_others},
     {"loops hold still", loops_hold_still},

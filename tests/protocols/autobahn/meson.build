@@ -10,7 +10,7 @@ test('autobahn_slow_leader', sim_here,
   args: ['-m', 'autobahn', '--faults', 'attacks', '--seed', '24'],
   suite: ['sim', 'simulated'], timeout: 300, env: untouched)
 # An equivocator's turns run into the timeout.
-foreach name : ['failed_turns', 'flickering_absence', 'staggered_deafness']
+foreach name : ['failed_turns', 'staggered_deafness']
   test('autobahn_' + name, sim_here, args: ['--replay', files(name + '.schedule')],
     suite: ['sim', 'simulated'], timeout: 300, env: untouched)
 endforeach

@@ -294,12 +294,37 @@ churn_needs_viable_views(void)
 	CU_ASSERT_EQUAL(churn_timeout_ns(&churn, &me), 1);
 }
 
+static void
+leniency_needs_disputes_without_service(void)
+{
+	struct member me = {.config.view_timeout_ns = 1, .now_ns = 1};
+	struct leniency l = {0};
+	for (uint64_t service = 1; service <= 2; service++) {
+		for (uint32_t i = 1; i < LENIENCY_VIEWS; i++) {
+			leniency_note(&l, &me, ++me.view, true, service);
+			leniency_note(&l, &me, me.view, true, service);
+			CU_ASSERT_FALSE(leniency_applies(&l));
+		}
+	}
+	leniency_note(&l, &me, ++me.view, true, 2);
+	leniency_note(&l, &me, me.view, false, 3);
+	CU_ASSERT(leniency_applies(&l));
+	me.now_ns += LENIENCY_TIMEOUTS + 1;
+	leniency_note(&l, &me, me.view, false, 3);
+	CU_ASSERT_FALSE(leniency_applies(&l));
+	/* That was a pause. */
+	for (uint32_t i = 0; i < LENIENCY_VIEWS; i++)
+		leniency_note(&l, &me, ++me.view, true, 3);
+	CU_ASSERT_FALSE(leniency_applies(&l));
+}
+
 /* Who includes this defines it, with a lie that only its protocol has. */
 static void liar_shortens_views(void);
 
 static const struct unit_story stories[] = {
     {"views become long although their timeouts are eased", timeouts_are_eased_for_ever},
     {"but only viable ones, and until one lasts", churn_needs_viable_views},
+    {"leniency needs disputes without service", leniency_needs_disputes_without_service},
     {"a liar cannot keep views too short for a slow disk", liar_shortens_views},
     {"a censor cannot hide in short views", short_views_are_passes},
     {"a request that is passed over buys a dead primary no time", dead_primary_after_passes},

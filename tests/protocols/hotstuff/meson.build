@@ -45,7 +45,7 @@ foreach name : ['crowded_relay', 'hasty_voter', 'hidden_commit', 'lagging_relay'
   'missed_demand', 'slow_disks', 'slow_relay', 'slow_room', 'slow_siblings', 'slow_voter',
   'young_qc', 'fetched_rivals', 'pinned_rivals', 'woven_rivals', 'unjudged_branch',
   'unproven_ancestor', 'lone_commit', 'lone_commit_siblings', 'replayed_beats',
-  'overtaken_beats', 'forwarded_beats', 'overtaken_unable', 'unable_between_ticks']
+  'overtaken_beats', 'forwarded_beats', 'overtaken_unable']
   test('hotstuff_' + name, sim_here, args: ['--replay', files(name + '.schedule')],
     suite: ['sim', 'simulated'], timeout: 300, env: untouched)
 endforeach

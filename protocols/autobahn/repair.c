@@ -110,7 +110,7 @@ autobahn_on_status(struct autobahn *r, const struct message *m, struct outbox *o
 		uint64_t timeout_ns = r->me.config.view_timeout_ns;
 		if (r->me.now_ns - peer->heard_ns > timeout_ns ||
 		    (r->doublings == 0 && !r->starved))
-			gaps_note(&peer->gaps, &r->me, peer->heard_ns);
+			leniency_gaps_note(&r->leniency, &peer->gaps, &r->me, peer->heard_ns);
 		peer->heard_ns = r->me.now_ns;
 		r->suspected &= ~from;
 	} else if (status->nonce != 0 && !r->recovering) {

@@ -177,7 +177,7 @@ gaps_update(struct heartbeat *h, const struct message_header *header)
 	bool old = header->view >> NUMBER_SHIFT < h->newest[from];
 	uint64_t disk_ns = old ? min_u64(header->seq, h->disk_ns[from]) : header->seq;
 	bool wrote = (me->now_ns - h->heard_ns[from]) / SILENCE_WRITES < disk_ns;
-	gaps_note(g, me, wrote ? me->now_ns : h->heard_ns[from]);
+	leniency_gaps_note(&h->leniency, g, me, wrote ? me->now_ns : h->heard_ns[from]);
 }
 
 /* A short timeout is the sign of service: churn.h keeps liars from feigning it for long. */

@@ -27,7 +27,7 @@ struct leniency {
 	uint64_t disputed_ns; /* the last dispute */
 	uint64_t service;     /* as of then */
 	uint64_t noted_ns;
-	uint64_t woken_ns; /* the end of this replica's last pause */
+	uint64_t woken_ns;
 };
 
 static inline bool
@@ -44,6 +44,21 @@ leniency_trusts(const struct member *me, uint64_t heard_ns)
 	       me->now_ns - heard_ns <= LENIENCY_TIMEOUTS * me->config.view_timeout_ns;
 }
 
+/* The end of this replica's last pause, during which everybody seemed to be silent. */
+static inline uint64_t
+leniency_woken_ns(const struct leniency *l, const struct member *me)
+{
+	return me->now_ns - l->noted_ns > me->config.view_timeout_ns ? me->now_ns : l->woken_ns;
+}
+
+/* gaps_note() for the fast detector, which must not learn from such pauses either. */
+static inline void
+leniency_gaps_note(
+    const struct leniency *l, struct gaps *g, const struct member *me, uint64_t heard_ns)
+{
+	gaps_note(g, me, max_u64(heard_ns, leniency_woken_ns(l, me)));
+}
+
 /*
  * Call at each tick, and when a verdict changes. `disputed`: the detectors differ about some node.
  * `service` is a value that changes while clients are served, and that liars cannot keep changing.
@@ -55,9 +70,7 @@ leniency_note(
 	bool needed = leniency_applies(l) && leniency_trusts(me, l->disputed_ns);
 	if (service != l->service && !needed)
 		l->count = 0;
-	/* After a pause of its own, everybody seems to have been silent. */
-	if (me->now_ns - l->noted_ns > me->config.view_timeout_ns)
-		l->woken_ns = me->now_ns;
+	l->woken_ns = leniency_woken_ns(l, me);
 	l->noted_ns = me->now_ns;
 	if (!disputed || leniency_trusts(me, l->woken_ns))
 		return;

@@ -136,7 +136,7 @@ on_status(struct neobft *r, const struct message *m, struct outbox *out)
 	memcpy(&said, m->body, status_size(r));
 	const struct standing standing = said.standing;
 	struct peer *p = &r->peers[h->sender];
-	gaps_note(&p->gaps, &r->me, p->heard_ns);
+	leniency_gaps_note(&r->leniency, &p->gaps, &r->me, p->heard_ns);
 	p->heard_ns = r->me.now_ns;
 	p->executed = h->seq;
 	if (set_has(set_join(standing.hears, said.hears_upper), r->me.config.self))

@@ -64,7 +64,7 @@ echo_take(struct neobft *r, struct source *s, uint64_t life, const struct tick *
 		*s = (struct source){.life = life};
 	else if (r->tick >= s->ping_tick)
 		s->ping_tick = r->tick + PING_TICKS;
-	gaps_note(&s->answer_gaps, &r->me, s->answered_ns);
+	leniency_gaps_note(&r->leniency, &s->answer_gaps, &r->me, s->answered_ns);
 	s->answered = challenge;
 	s->answered_ns = r->me.now_ns;
 }
@@ -90,7 +90,7 @@ neobft_source_on_tick(struct neobft *r, const struct message_header *h, struct o
 		/* TICKs may queue behind large requests, so an idle sequencer's refute no gaps. */
 		if (index != neobft_source(r) || !r->active)
 			s->gaps.ended_ns = r->me.now_ns;
-		gaps_note(&s->gaps, &r->me, s->heard_ns);
+		leniency_gaps_note(&r->leniency, &s->gaps, &r->me, s->heard_ns);
 		s->heard_ns = r->me.now_ns;
 	}
 }

@@ -318,12 +318,35 @@ leniency_needs_disputes_without_service(void)
 	CU_ASSERT_FALSE(leniency_applies(&l));
 }
 
+/* A peer is heard every fourth timeout, and this replica runs every `tick_ns`. */
+static uint64_t
+gap_learned_ns(uint64_t tick_ns)
+{
+	struct member me = {.config.view_timeout_ns = 1};
+	struct leniency l = {0};
+	struct gaps g = {0};
+	for (me.now_ns = tick_ns; me.now_ns <= 4ULL * GAPS_REPEATS; me.now_ns += tick_ns) {
+		if (me.now_ns % 4 == 0)
+			leniency_gaps_note(&l, &g, &me, me.now_ns - 4);
+		leniency_note(&l, &me, 0, false, 0);
+	}
+	return gaps_ns(&g);
+}
+
+static void
+own_pauses_are_no_gaps(void)
+{
+	CU_ASSERT_EQUAL(gap_learned_ns(1), 4);
+	CU_ASSERT_EQUAL(gap_learned_ns(4), 0);
+}
+
 /* Who includes this defines it, with a lie that only its protocol has. */
 static void liar_shortens_views(void);
 
 static const struct unit_story stories[] = {
     {"views become long although their timeouts are eased", timeouts_are_eased_for_ever},
     {"but only viable ones, and until one lasts", churn_needs_viable_views},
+    {"own pauses are no gaps", own_pauses_are_no_gaps},
     {"leniency needs disputes without service", leniency_needs_disputes_without_service},
     {"a liar cannot keep views too short for a slow disk", liar_shortens_views},
     {"a censor cannot hide in short views", short_views_are_passes},

@@ -295,7 +295,7 @@ pile_tell(struct pile p)
 	    .disk = p.disk,
 	    .settings = {.checkpoint_interval = p.interval},
 	    .faulty = R(3),
-	    .horizon_ns = (1300 + 5 * p.slots + 90 * p.view) * MS,
+	    .horizon_ns = (1300 + 5 * p.slots + 180 * p.view) * MS,
 	    .answered_ns = 5000 * MS,
 	    .rules =
 		{

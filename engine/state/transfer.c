@@ -26,6 +26,8 @@ enum {
 	PIPELINE_MISSING_MIN = TRANSFER_ASKED_MAX * TRANSFER_FETCH_MAX,
 	STAY_PATIENCES = 8, /* the time that a target is given at first */
 	STAY_DOUBLINGS_MAX = 16,
+	LATE_ROUNDS = 4, /* that double a stay's patience */
+	LATE_DOUBLINGS_MAX = 5,
 	SLOW_DOUBLINGS_MAX = 4, /* of TIMEOUT_NS_MAX, for a peer whose answers come even later */
 	STRIKES_SHIFT_MAX = 6,	/* left out for 64 s at most */
 	EXPIRY_FACTOR = 4,	/* a fetch lasts this many timeouts, though blocks trickle */
@@ -181,6 +183,13 @@ answer_is_too_slow(const struct transfer_ask *ask, uint64_t number)
 	       ask->slow_doublings < SLOW_DOUBLINGS_MAX;
 }
 
+/* Does an answer suggest that a persistent transfer leaves its targets within a round trip? */
+static bool
+answer_missed_its_target(const struct transfer *t, const struct message_header *h)
+{
+	return t->active && t->stay.patience_ns != 0 && !t->stay.late && h->seq != t->position;
+}
+
 static bool
 fetch_valid(const struct message *m)
 {
@@ -216,7 +225,8 @@ transfer_screen(const struct transfer *t, const struct message *m, struct claims
 		const struct transfer_ask *ask = &t->asks[h->sender];
 		bool awaited = (h->view & TRANSFER_PIPELINED) != 0
 				   ? pipeline_index(t, h->sender) < TRANSFER_PIPELINES
-				   : h->view == ask->number || answer_is_too_slow(ask, h->view);
+				   : h->view == ask->number || answer_is_too_slow(ask, h->view) ||
+					 answer_missed_its_target(t, h);
 		if (h->type != MESSAGE_BLOCKS || !awaited || !blocks_valid(m, &head))
 			return VERDICT_DROP;
 	}
@@ -362,6 +372,7 @@ on_blocks(struct transfer *t, uint64_t now_ns, const struct message *m)
 	    m->header->seq != t->position) {
 		t->counters.late++;
 		ask->slow_doublings += answer_is_too_slow(ask, m->header->view);
+		t->stay.late |= answer_missed_its_target(t, m->header);
 		/* It was cut off, or slow, and is there now: it need not rest. */
 		if (ask->overdue && ask->strikes == 0)
 			ask->rest_ns = now_ns;
@@ -436,6 +447,12 @@ target_set(struct transfer *t, uint64_t now_ns, uint64_t position, const uint8_t
 	}
 }
 
+static uint64_t
+stay_patience_ns(const struct transfer_stay *s)
+{
+	return s->patience_ns << s->late_rounds / LATE_ROUNDS;
+}
+
 /*
  * When a later target may replace this one: after a wait without a block, or when its time is up,
  * because a liar may trickle a checkpoint that nobody else has. That time doubles until a transfer
@@ -445,8 +462,8 @@ static uint64_t
 stay_end_ns(const struct transfer *t)
 {
 	const struct transfer_stay *s = &t->stay;
-	return earlier(s->progress_ns + s->patience_ns,
-	    s->begun_ns + (STAY_PATIENCES * s->patience_ns << s->doublings));
+	return earlier(s->progress_ns + stay_patience_ns(s),
+	    s->begun_ns + (STAY_PATIENCES * stay_patience_ns(s) << s->doublings));
 }
 
 /*
@@ -481,7 +498,7 @@ static void
 stay_leave(struct transfer *t, uint64_t now_ns)
 {
 	struct transfer_stay *s = &t->stay;
-	bool served = s->progress_ns > s->begun_ns && now_ns < s->progress_ns + s->patience_ns;
+	bool served = s->progress_ns > s->begun_ns && now_ns < s->progress_ns + stay_patience_ns(s);
 	s->doublings += served && s->doublings < STAY_DOUBLINGS_MAX;
 	while (s->patience_ns != 0 && s->turn < t->stamp.replicas_count) {
 		const struct transfer_offer *offer = &s->offers[s->turn++];
@@ -493,6 +510,8 @@ stay_leave(struct transfer *t, uint64_t now_ns)
 		return;
 	}
 	s->turn = 0;
+	s->late_rounds += s->late && s->late_rounds < LATE_ROUNDS * LATE_DOUBLINGS_MAX;
+	s->late = false;
 	target_set(t, now_ns, s->next, s->next32);
 }
 

@@ -173,6 +173,8 @@ struct transfer_stay {
 	uint64_t progress_ns; /* when the last block was installed, or else begun_ns */
 	replica_set gone;     /* mask of the peers that no longer have the target */
 	uint32_t doublings;   /* of the time that a target is given */
+	uint32_t late_rounds; /* through all offers, with an answer for a target already left */
+	bool late;	      /* the present round is one */
 	uint64_t next;	      /* position of the latest target that was deferred; 0: none */
 	uint8_t next32[DIGEST_SIZE];
 	uint32_t turn; /* whose offer is tried next; replicas_count: `next` is */

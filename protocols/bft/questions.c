@@ -2,6 +2,8 @@
 /* See questions.h. */
 #include "protocols/bft/questions.h"
 
+#include "engine/base/random.h"
+
 enum { ANSWERS_PER_TIMEOUT = 64 }; /* of each share */
 
 bool
@@ -25,7 +27,10 @@ question_admit(struct question_share *s, const struct member *me, struct questio
 replica_set
 question_relays(const struct member *me, uint64_t turn)
 {
+	enum { TURNS_IN_ORDER = 64 };
 	replica_set authors = replica_bit(me->config.self);
+	/* Questions that arrive periodically could otherwise always meet the same authors. */
+	turn += (uint32_t)random_mix(turn / TURNS_IN_ORDER);
 	for (uint32_t i = 0; i <= me->config.faults; i++)
 		authors |= replica_bit((me->config.self + turn + i) % me->config.replicas_count);
 	return authors;

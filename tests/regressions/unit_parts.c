@@ -94,10 +94,23 @@ refused_question_replayed(void)
 	CU_ASSERT(admitted);
 }
 
+static void
+periodic_questions_miss_an_author(void)
+{
+	const struct member me = {.config = {.replicas_count = 3, .faults = 1}};
+	for (uint64_t first = 0; first < 6; first++) {
+		replica_set relayed = 0;
+		for (uint64_t turn = first; turn < 512; turn += 6)
+			relayed |= question_relays(&me, turn);
+		CU_ASSERT(relayed == set_below(3));
+	}
+}
+
 static const struct unit_story stories[] = {
     {"journal_extension_waits", extension_waits},
     {"evicted_relay", evicted_relay},
     {"refused_question_replayed", refused_question_replayed},
+    {"periodic_questions_miss_an_author", periodic_questions_miss_an_author},
 };
 
 UNIT_MAIN("part regressions", stories)

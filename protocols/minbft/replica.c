@@ -204,6 +204,9 @@ step(void *self, const struct event *event, struct outbox *out)
 	DISPATCH_EVENT(r, event, out, minbft_order_on_executed, minbft_order_on_state);
 	if (event->type == EVENT_REMEMBERED)
 		minbft_remember_advance(r, out);
+	/* Execution can make a checkpoint stable after the journal's last record. */
+	if (r->remembering && r->streams[r->me.config.self].at.counter > r->said.counter)
+		r->synced = r->said = r->streams[r->me.config.self].at;
 }
 
 /* ---- for others ------------------------------------------------------------------------- */

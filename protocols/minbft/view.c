@@ -378,7 +378,7 @@ members_extend(struct minbft *r, uint64_t from, replica_set *members)
 		if (has_left(r, t) && (t->view < from || minbft_log_is_here(r, from, t->slot,
 							     r->peers[who].clock_agrees)))
 			*members |= replica_bit(who);
-		else
+		else if (!has_left(r, t) || !minbft_log_is_premature(r, from, t->slot))
 			awaited |= minbft_is_recent(r, r->peers[who].linked_ns);
 	}
 	return !awaited || r->me.now_ns - r->full_ns >= timeout_ns(r) / 4;

@@ -72,7 +72,8 @@ leniency_note(
 		l->count = 0;
 	l->woken_ns = leniency_woken_ns(l, me);
 	l->noted_ns = me->now_ns;
-	if (!disputed || leniency_trusts(me, l->woken_ns))
+	bool excused = l->woken_ns != 0 && me->now_ns - l->woken_ns <= me->config.view_timeout_ns;
+	if (!disputed || excused)
 		return;
 	l->count += view != l->view && !leniency_applies(l);
 	l->view = view;

@@ -316,6 +316,12 @@ leniency_needs_disputes_without_service(void)
 	for (uint32_t i = 0; i < LENIENCY_VIEWS; i++)
 		leniency_note(&l, &me, ++me.view, true, 3);
 	CU_ASSERT_FALSE(leniency_applies(&l));
+	/* Recurring pauses do not excuse the time between them. */
+	for (uint32_t i = 0; i < 2 * LENIENCY_VIEWS; i++) {
+		me.now_ns += i % 6 == 0 ? 2 : 1;
+		leniency_note(&l, &me, ++me.view, true, 3);
+	}
+	CU_ASSERT(leniency_applies(&l));
 }
 
 /* A peer is heard every fourth timeout, and this replica runs every `tick_ns`. */

@@ -389,13 +389,16 @@ minbft_log_is_right(struct minbft *r, uint64_t seq)
 	bool late = start != NULL && start->from != view &&
 		    seq <= start->slot + r->me.config.window &&
 		    r->peers[minbft_primary(r, view)].clock_agrees;
-	if (!is_right(r, view, seq, late))
-		return false;
-	if (seq % r->interval != 0)
-		return true;
-	struct slot *s = minbft_log_slot(r, seq);
-	const struct body *b = minbft_log_body(r, s, minbft_log_digest(r, view, seq));
-	return minbft_budget_is_freed(r, &tracks_of(r, s, b)[r->me.config.self]);
+	return is_right(r, view, seq, late) && !minbft_log_is_stale(r, seq);
+}
+
+bool
+minbft_log_is_stale(const struct minbft *r, uint64_t seq)
+{
+	struct slot *s = seq % r->interval == 0 ? minbft_log_find(r, seq) : NULL;
+	const uint8_t *digest32 = s != NULL ? minbft_log_digest(r, r->said.view, seq) : NULL;
+	const struct body *b = digest32 != NULL ? minbft_log_body(r, s, digest32) : NULL;
+	return b != NULL && !minbft_budget_is_freed(r, &tracks_of(r, s, b)[r->me.config.self]);
 }
 
 bool

@@ -152,6 +152,15 @@ minbft_order_requeue(struct minbft *r)
 
 /* ---- COMMIT ------------------------------------------------------------------------ */
 
+/* One RESUME is part of a view's cost: the checkpoint that frees values may need its vote. */
+static bool
+resume_is_affordable(const struct minbft *r)
+{
+	const struct start *start = minbft_log_start(r, r->said.change);
+	return (start != NULL && r->said.slot == start->slot) ||
+	       minbft_budget_is_freed(r, &r->streams[r->me.config.self].base);
+}
+
 /*
  * Its state came as a whole: it never accepted the slots before one by one, and may not have seen
  * the NEW-VIEW of the view in which they were decided.
@@ -162,11 +171,8 @@ resume(struct minbft *r, struct outbox *out)
 	struct resume said = {.slot = r->checkpoints.stable};
 	const struct start *start = minbft_log_start(r, r->said.change);
 	uint64_t view = r->said.change;
-	/* One RESUME is part of a view's cost. The checkpoint that frees values may need its vote.
-	 */
-	bool first = start != NULL && r->said.slot == start->slot;
 	bool goes_on = minbft_active(r) && view >= r->floor && r->said.slot < said.slot &&
-		       (first || minbft_budget_is_freed(r, &r->streams[r->me.config.self].base));
+		       resume_is_affordable(r);
 	bool enters = !minbft_active(r) && view == r->floor && start != NULL && start->from == view;
 	if ((!goes_on && !enters) || minbft_primary(r, view) == r->me.config.self)
 		return false;
@@ -198,6 +204,17 @@ minbft_order_accept(struct minbft *r, struct outbox *out)
 		any = true;
 	}
 	return any;
+}
+
+bool
+minbft_order_abstains(const struct minbft *r)
+{
+	uint64_t checkpoint = (r->committed / r->interval + 1) * r->interval;
+	if (!minbft_active(r) || minbft_leads(r))
+		return false;
+	if (r->said.slot < r->checkpoints.stable && !resume_is_affordable(r))
+		return true;
+	return r->said.slot < checkpoint && minbft_log_is_stale(r, checkpoint);
 }
 
 /* ---- what is decided ----------------------------------------------------------------- */

@@ -482,8 +482,10 @@ uint32_t minbft_log_head_size(const struct minbft *r, uint64_t seq);
 
 /* Is the batch here that the own view's primary proposes at this slot, and right? */
 bool minbft_log_is_right(struct minbft *r, uint64_t seq);
-/* The same for all slots of a view's log that are not executed, up to seq. `late`: their times may
-   be long past. */
+/* Is that batch a checkpoint's that covers too few of this replica's counter values? */
+bool minbft_log_is_stale(const struct minbft *r, uint64_t seq);
+/* Are the batches of a view's log here and right, from the first that is not executed up to seq?
+   `late`: their times may be long past. */
 bool minbft_log_is_here(struct minbft *r, uint64_t view, uint64_t seq, bool late);
 /* Has the view's log, up to `last`, a batch whose time is still to come? */
 bool minbft_log_is_premature(const struct minbft *r, uint64_t view, uint64_t last);
@@ -495,6 +497,11 @@ void minbft_order_propose(struct minbft *r, struct outbox *out);
 void minbft_order_requeue(struct minbft *r);
 /* COMMITs for what can be accepted. True: something was said. */
 bool minbft_order_accept(struct minbft *r, struct outbox *out);
+/*
+ * Does this backup withhold its votes because the primary's checkpoints list stale tracks? Those of
+ * a correct primary do if it has missed the COMMITs, and it cannot retract them.
+ */
+bool minbft_order_abstains(const struct minbft *r);
 /* Tracks have moved: what is decided? */
 void minbft_order_count(struct minbft *r);
 bool minbft_order_ready(const struct minbft *r);

@@ -88,7 +88,7 @@ view_judge(struct minbft *r)
 		    r->heartbeat.disk_ns[i] > r->me.config.view_timeout_ns / 4)
 			writing |= replica_bit(i);
 	}
-	bool led = (linked & primary) != 0 && !next_is_untimely(r);
+	bool led = (linked & primary) != 0 && !next_is_untimely(r) && !minbft_order_abstains(r);
 	/* A replay can feign a wrong clock, so the last resort ignores clocks. */
 	churn_tick(&r->churn, &r->me, &r->backoff, r->said.change,
 	    led && quorum_count(linked | writing) >= r->me.quorum);

@@ -128,6 +128,7 @@ noticing_sources = {
   'conformance': files('../sim/conformance.c', '../sim/conformance_main.c'),
   'hotstuff': files('hotstuff/unit_outages.c'),
   'minbft': files('minbft/scenarios.c'),
+  'minbft_tracks': files('minbft/tracks.c'),
   'neobft': files('neobft/scenarios.c'),
   'pbft': files('pbft/unit_outages.c'),
   'retention': files('../engine/disk/unit_retention.c'),
@@ -139,7 +140,7 @@ foreach name, sources : unsanitized ? noticing_sources : {}
   noticing += {name: executable('broken_' + name, sources, 'broken_rule.c', one_story,
     objects: sim_mutants.extract_objects(engine_mutants),
     link_args: ['-Wl,--wrap=CU_add_test,--wrap=journal_durable',
-      name == 'minbft' ? '-Wl,--wrap=lie_counted' : []],
+      name == 'minbft_tracks' ? '-Wl,--wrap=lie_counted' : []],
     kwargs: sim_build + {'link_with': [lib_mutants, lib_engine, lib_crypto, lib_config]})}
 endforeach
 # As rule: [program, its story or arguments, part of the failure's message].
@@ -155,7 +156,7 @@ noticed_rules = {
     'an executed block above the stable checkpoint is gone'],
   'ENGINE_UNDO_OVERWRITES': ['retention', 'load is paced and goes on', 'check failed: state_has('],
   'MINBFT_OLD_TIME_TAKEN': ['minbft', 'primary_clock_is_behind', 'the old batch was executed'],
-  'MINBFT_STALE_TRACKS': ['minbft', 'primary_lists_stale_tracks', 'liveness: '],
+  'MINBFT_STALE_TRACKS': ['minbft_tracks', 'primary_lists_stale_tracks', 'liveness: '],
   'MINBFT_STARTS_DISPLACED': ['minbft', 'liar_buries_its_new_view', 'liveness: '],
   'MINBFT_START_UNCHECKED': ['minbft', 'member_understates_its_log', 'validity: '],
   'MINBFT_VIEWS_UNBUDGETED': ['conformance', '-m minbft-simulated -c thousand-views -v 0',

@@ -10,8 +10,10 @@ protocol_mutants += {
   'mutants_minbft': files('unit_mutants_minbft.c'),
 }
 
-test('minbft_faults',
-  executable('minbft_faults', 'scenarios.c', kwargs: sim_build,
+test('minbft_faults', executable('minbft_faults', 'scenarios.c', kwargs: sim_build),
+  suite: ['unit', 'simulated'], timeout: 900, env: untouched)
+test('minbft_track_faults',
+  executable('minbft_track_faults', 'tracks.c', kwargs: sim_build,
     link_args: '-Wl,--wrap=lie_counted'),
   suite: ['unit', 'simulated'], timeout: 900, env: untouched)
 

@@ -99,7 +99,7 @@ autobahn_on_status(struct autobahn *r, const struct message *m, struct outbox *o
 	replica_set from = replica_bit(m->header->sender);
 	bool present = status->nonce == 0 && status->resigns == 0;
 	peer->tick = r->tick;
-	if (question_is_newest(&peer->newest, m->header->seq) && !present) {
+	if (question_is_newest(&peer->numbers, &r->me, m->header->seq) && !present) {
 		r->suspected |= from;
 		peer->trusted_ns = 0;
 	}

@@ -16,6 +16,7 @@
 #include "protocols/autobahn/autobahn.h"
 #include "protocols/bft/heartbeat.h"
 #include "protocols/bft/lanes/lanes.h"
+#include "protocols/bft/questions.h"
 #include "protocols/bft/tally.h"
 
 enum { AUTOBAHN_OPEN = 2 * AUTOBAHN_PARALLEL }; /* a PREPARE may overtake the COMMITs before it */
@@ -73,10 +74,10 @@ struct instance {
 
 struct autobahn_peer {
 	uint64_t committed;
-	uint64_t newest;     /* the number of its last STATUS */
-	uint64_t tick;	     /* at its last STATUS */
-	uint64_t heard_ns;   /* its last STATUS that made it present */
-	uint64_t trusted_ns; /* its last sign of life, for the lenient detector */
+	struct question_numbers numbers; /* of its STATUS messages */
+	uint64_t tick;			 /* at its last STATUS */
+	uint64_t heard_ns;		 /* its last STATUS that made it present */
+	uint64_t trusted_ns;		 /* its last sign of life, for the lenient detector */
 	struct gaps gaps;
 	uint64_t floor;	     /* by its FLOOR; 0: it has not answered */
 	uint64_t serve_next; /* slots that it fetches */

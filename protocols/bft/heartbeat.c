@@ -6,8 +6,6 @@
  */
 #include "protocols/bft/heartbeat.h"
 
-#include "protocols/bft/questions.h"
-
 enum {
 	FLAG_ASKS = 1 << 0,
 	FLAG_UNABLE = 1 << 1, /* the sender recovers, or hears no quorum */
@@ -129,7 +127,7 @@ beat_is_current(struct heartbeat *h, const struct message_header *header)
 {
 	const struct member *me = h->me;
 	uint16_t from = header->sender;
-	if (question_is_newest(&h->newest[from], header->view >> NUMBER_SHIFT)) {
+	if (question_is_newest(&h->numbers[from], me, header->view >> NUMBER_SHIFT)) {
 		uint64_t disk_ns = set_has(h->rewound, from) ? header->seq : 0;
 		h->newest_until_ns[from] = me->now_ns + silence_explained_ns(h, disk_ns);
 		h->down_ns[from] =
@@ -174,7 +172,7 @@ gaps_update(struct heartbeat *h, const struct message_header *header)
 		return;
 	}
 	/* Silence that the sender's disk explains is no gap. A replay may tell of a slower disk. */
-	bool old = header->view >> NUMBER_SHIFT < h->newest[from];
+	bool old = header->view >> NUMBER_SHIFT < h->numbers[from].highest;
 	uint64_t disk_ns = old ? min_u64(header->seq, h->disk_ns[from]) : header->seq;
 	bool wrote = (me->now_ns - h->heard_ns[from]) / SILENCE_WRITES < disk_ns;
 	leniency_gaps_note(&h->leniency, g, me, wrote ? me->now_ns : h->heard_ns[from]);
@@ -231,7 +229,7 @@ heartbeat_on_resignation(struct heartbeat *h, const struct message *m, uint64_t 
 	if (m->own || (header->view & FLAG_RESIGNS) == 0 || note.turns == 0 ||
 	    note.turns >= h->me->config.replicas_count)
 		return false;
-	if (question_is_newest(&h->newest[header->sender], header->view >> NUMBER_SHIFT))
+	if (question_is_newest(&h->numbers[header->sender], h->me, header->view >> NUMBER_SHIFT))
 		resignation_take(&h->resignation, h->me, view, header);
 	return true;
 }

@@ -15,6 +15,7 @@
 #ifndef OSKR_PROTOCOLS_COMMON_WIRE_HEARTBEAT_H
 #define OSKR_PROTOCOLS_COMMON_WIRE_HEARTBEAT_H
 
+#include "protocols/bft/questions.h"
 #include "protocols/bft/resignation.h"
 #include "protocols/common/leniency.h"
 #include "protocols/common/timers.h"
@@ -47,8 +48,8 @@ struct heartbeat {
 	uint64_t writing_ns;  /* the start of the first probe since the last sample; 0: none */
 	uint64_t sampled_ns;  /* when the last probe came back */
 	uint64_t number;      /* of the last own heartbeat */
-	uint64_t newest[BFT_REPLICAS_MAX];	    /* the highest number of each replica */
-	uint64_t newest_until_ns[BFT_REPLICAS_MAX]; /* until then its lower ones are ignored */
+	struct question_numbers numbers[BFT_REPLICAS_MAX];
+	uint64_t newest_until_ns[BFT_REPLICAS_MAX]; /* until then its old numbers are ignored */
 	uint64_t heard_ns[BFT_REPLICAS_MAX];
 	uint64_t seen_ns[BFT_REPLICAS_MAX]; /* the last heartbeat, even an ignored one */
 	uint64_t down_ns[BFT_REPLICAS_MAX]; /* when its newest told of recovery or deafness */

@@ -2,9 +2,29 @@
 /* See questions.h. */
 #include "protocols/bft/questions.h"
 
+#include "engine/api/batch.h"
 #include "engine/base/random.h"
 
 enum { ANSWERS_PER_TIMEOUT = 64 }; /* of each share */
+
+bool
+question_is_newest(struct question_numbers *seen, const struct member *me, uint64_t number)
+{
+	bool ahead = number > me->wall_us + BATCH_TIME_AHEAD_US;
+	if (number > seen->highest) {
+		if (!ahead || seen->jump == 0) {
+			seen->jump = ahead ? number : 0;
+			seen->before = seen->highest;
+		}
+		seen->highest = number;
+		return true;
+	}
+	if (ahead || number + BATCH_TIME_AHEAD_US < me->wall_us || number <= seen->before ||
+	    number >= seen->jump)
+		return false;
+	seen->before = number;
+	return true;
+}
 
 bool
 question_admit(struct question_share *s, const struct member *me, struct question q)

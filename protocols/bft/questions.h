@@ -42,14 +42,19 @@ question_number(const struct member *me, uint64_t *last)
  */
 enum { QUESTION_ADVANCING = 2 };
 
-/* Is the number above *newest? Then it takes its place. */
-static inline bool
-question_is_newest(uint64_t *newest, uint64_t number)
-{
-	bool above = number > *newest;
-	*newest = max_u64(*newest, number);
-	return above;
-}
+/* The numbers that one peer has used. Zero at first. */
+struct question_numbers {
+	uint64_t highest;
+	uint64_t jump;	 /* the first that was ahead of this host's clock; 0: the highest was not */
+	uint64_t before; /* the highest below `jump` */
+};
+
+/*
+ * Is the number new, and so no replay? It is if it exceeds all before. It also is if it shows this
+ * host's time, and the peer has jumped over it: that peer's clock was ahead and has been corrected.
+ * True at most once for each number.
+ */
+bool question_is_newest(struct question_numbers *seen, const struct member *me, uint64_t number);
 
 /* One peer's share of the answers to STATUS messages. Zero at first. */
 struct question_share {

@@ -252,8 +252,8 @@ repair_on_message(struct zyzzyva *r, const struct message *m)
 	 */
 	if (!question_is_for(&r->me, seq))
 		return;
-	bool newest =
-	    seq >> QUESTION_ADDRESS_SHIFT == 0 && question_is_newest(&p->newest_status, seq);
+	bool newest = seq >> QUESTION_ADDRESS_SHIFT == 0 &&
+		      question_is_newest(&p->status_numbers, &r->me, seq);
 	memcpy(&said, m->body, head_size);
 	struct status_body b = said.body;
 	leave_learn(r, m->body + head_size, m->body_size - head_size);

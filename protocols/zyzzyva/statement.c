@@ -77,7 +77,7 @@ statement_on_vouch(struct zyzzyva *r, const struct message *m, struct outbox *ou
 		return;
 	uint64_t number;
 	memcpy(&number, h->digest, sizeof(number));
-	bool newest = question_is_newest(&p->newest_vouch, number);
+	bool newest = question_is_newest(&p->vouch_numbers, &r->me, number);
 	/* A correct one asks once a tick, where it lacks something. */
 	if (!fetch_budget_take(&p->vouches[newest], &r->me, VOUCHES_PER_TICK))
 		return;

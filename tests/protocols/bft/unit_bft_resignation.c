@@ -83,9 +83,41 @@ liars_cannot_keep_the_lead_among_them(void)
 	CU_ASSERT_EQUAL(leader_resigns(7, 2), 2);
 }
 
+static bool
+resigns_at(uint64_t view, uint64_t clock_us)
+{
+	last.view = (clock_us - 1) << 8;
+	return leader_resigns(view * REPLICAS, 1) == 1;
+}
+
+static void
+a_corrected_clock_is_no_replay(void)
+{
+	const uint64_t second_us = 1000000;
+	const uint64_t start_us = 100000 * second_us;
+	const uint64_t ahead_us = start_us + 3600 * second_us;
+	begin();
+	me.wall_us = start_us;
+	CU_ASSERT_TRUE(resigns_at(0, start_us));
+	CU_ASSERT_TRUE(resigns_at(1, ahead_us));
+	CU_ASSERT_TRUE(resigns_at(2, ahead_us + 2));
+	CU_ASSERT_FALSE(resigns_at(3, start_us));
+	CU_ASSERT_TRUE(resigns_at(4, start_us + 2));
+	CU_ASSERT_FALSE(resigns_at(5, start_us + 2));
+	CU_ASSERT_FALSE(resigns_at(6, start_us + 1));
+	CU_ASSERT_FALSE(resigns_at(7, start_us + 60 * second_us));
+	/* What it said with the wrong clock is old even when that time has come. */
+	me.wall_us = ahead_us;
+	CU_ASSERT_FALSE(resigns_at(8, start_us + 3));
+	CU_ASSERT_FALSE(resigns_at(9, ahead_us));
+	CU_ASSERT_FALSE(resigns_at(10, ahead_us + 1));
+	CU_ASSERT_TRUE(resigns_at(11, ahead_us + 3));
+}
+
 static const struct unit_story stories[] = {
     {"only the present leader counts", only_the_present_leader_counts},
     {"a replay does nothing", a_replay_does_nothing},
+    {"a corrected clock is no replay", a_corrected_clock_is_no_replay},
     {"liars cannot keep the lead among them", liars_cannot_keep_the_lead_among_them},
 };
 

@@ -456,14 +456,15 @@ stay_patience_ns(const struct transfer_stay *s)
 /*
  * When a later target may replace this one: after a wait without a block, or when its time is up,
  * because a liar may trickle a checkpoint that nobody else has. That time doubles until a transfer
- * ends, so it comes to suffice for a correct source.
+ * ends, so it comes to suffice for a correct source. A long round trip, which a liar can feign,
+ * counts only once in it.
  */
 static uint64_t
 stay_end_ns(const struct transfer *t)
 {
 	const struct transfer_stay *s = &t->stay;
-	return earlier(s->progress_ns + stay_patience_ns(s),
-	    s->begun_ns + (STAY_PATIENCES * stay_patience_ns(s) << s->doublings));
+	uint64_t time_ns = (STAY_PATIENCES * s->patience_ns << s->doublings) - s->patience_ns;
+	return earlier(s->progress_ns, s->begun_ns + time_ns) + stay_patience_ns(s);
 }
 
 /*

@@ -822,14 +822,17 @@ persistent_transfer_leaves_a_useless_target(void)
 	struct world *w = persistent_world(&seq);
 	struct transfer *t = transfer_of(w, ASKER);
 	uint64_t now_ns = w->now_ns;
-	for (uint64_t patiences = 8; patiences <= 16; patiences *= 2, seq++) {
+	for (uint32_t i = 0; i < 3; i++, seq++) {
+		const uint64_t patiences[] = {8, 16, 32 + 31};
 		uint64_t begun_ns = t->stay.begun_ns;
+		t->stay.late_rounds = i == 2 ? 20 : 0; /* a round trip of 32 is added only once */
 		while (t->position != seq && now_ns < begun_ns + 100 * PATIENCE_NS) {
 			t->stay.progress_ns = now_ns += PATIENCE_NS / 2;
 			transfer_begin(t, now_ns, seq, root32);
 		}
-		CU_ASSERT_EQUAL((now_ns - begun_ns) / PATIENCE_NS, patiences);
+		CU_ASSERT_EQUAL((now_ns - begun_ns) / PATIENCE_NS, patiences[i]);
 	}
+	t->stay.late_rounds = 0;
 	transfer_begin(t, now_ns, seq, root32);
 	transfer_expire(t, now_ns + PATIENCE_NS);
 	CU_ASSERT_EQUAL(t->position, seq - 1);

@@ -39,7 +39,8 @@ minbft_repair_status(struct minbft *r, struct outbox *out)
 	struct status_body b = {
 	    .stable = r->stable.seq, .executed = r->executed, .wall_us = r->me.wall_us};
 	replica_set hears = 0;
-	for (uint32_t i = 0; i < n && !r->silent; i++) {
+	bool votes = !r->silent && !minbft_order_abstains(r);
+	for (uint32_t i = 0; i < n && votes; i++) {
 		if (minbft_is_recent(r, r->peers[i].heard_ns))
 			hears |= replica_bit(i);
 	}

@@ -21,7 +21,7 @@ test('minbft_track_faults',
 foreach name : ['batch_forgotten', 'view_forgotten', 'liar_after_outage', 'counters_drained',
   'follower', 'liar_after_futile_views', 'restarts', 'censor_outruns', 'censor_of_a_later_view',
   'view_change_lost', 'censor_returns', 'stale_wants', 'signature_longer', 'long_queue',
-  'censor_in_gaps', 'distant_laggard', 'foreign_value']
+  'censor_in_gaps', 'distant_laggard', 'foreign_value', 'primary_needs_an_abstainer']
   test('minbft_' + name, sim_here, args: ['--replay', files(name + '.schedule')],
     suite: ['sim', 'simulated'], timeout: 300, env: untouched)
 endforeach

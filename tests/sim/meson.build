@@ -22,6 +22,7 @@ sim_library_sources = files(
   'bound_sequenced.c',
   'bound_vr.c',
   'bound_zyzzyva.c',
+  'campaign.c',
   'conditions.c',
   'diagram.c',
   'disk_damage.c',

@@ -25,6 +25,15 @@ def failure_is_minimised_repeated_and_drawn(folder: str) -> None:
     assert rule in page and "PREPARE view 0" in page and "<path" in page and "http" not in page
 
 
+def recorded_failure_is_minimised(folder: str) -> None:
+    run(folder, "-m vr --search --phases 500 --break VR_ENTRY_VIEW --no-shrink --record long", 1)
+    run(folder, "--replay long --record short", 1)
+    assert "leader completeness" in run(folder, "--replay short", 1)
+    long, short = (Path(folder, name).read_text("utf-8").count("\nfault ")
+                   for name in ("long", "short"))
+    assert 0 < short < long / 4, (long, short)
+
+
 def search_repeats_and_misses_limits(folder: str) -> None:
     clean = run(folder, "-m raft --search --phases 3", 0)
     strict = run(folder, "-m raft --search --phases 3 --limits", 1)
@@ -48,7 +57,8 @@ def bad_options_are_refused(folder: str) -> None:
 
 
 if __name__ == "__main__":
-    for story in (failure_is_minimised_repeated_and_drawn, search_repeats_and_misses_limits,
-                  twins_are_enumerated, bad_options_are_refused):
+    for story in (failure_is_minimised_repeated_and_drawn, recorded_failure_is_minimised,
+                  search_repeats_and_misses_limits, twins_are_enumerated,
+                  bad_options_are_refused):
         with tempfile.TemporaryDirectory() as temporary:
             story(temporary)

@@ -101,7 +101,7 @@ static const char usage_runs[] =
     "      --no-shrink      do not look for the shortest schedule of a failure\n"
     "      --record FILE    of a failure: write the shortest schedule that fails; of one\n"
     "                       good seed: the whole schedule\n"
-    "      --replay FILE    run a recorded schedule\n"
+    "      --replay FILE    run a recorded schedule; with --record, minimise it\n"
     "      --page FILE      draw a failure, or the only run, as an HTML sequence diagram\n"
     "      --draws N        sizes as drawn in version N: 1 to 3, which recorded files\n"
     "                       name (3; of a recorded file that names none: 1)\n"

@@ -14,6 +14,7 @@
 
 #include "app_watch.h"
 #include "attack.h"
+#include "campaign.h"
 #include "conditions.h"
 #include "config/modes_json.h"
 #include "diagram.h"
@@ -60,25 +61,6 @@ struct command {
 	bool disk;
 	char text[LINE_SIZE];	  /* the command line that reproduces, without the seed */
 	struct schedule schedule; /* of --replay */
-};
-
-/* Of all runs. */
-struct campaign {
-	uint64_t runs;
-	uint64_t failures;
-	uint64_t undecided;
-	uint64_t events;
-	uint64_t bursts;
-	uint64_t delivered;
-	uint64_t operations;
-	uint64_t virtual_ns;
-	uint64_t flight_peak;
-	uint64_t views_max;  /* view changes after the horizon, in the worst run */
-	uint64_t settled_ns; /* time to answer everything after it, in the worst run */
-	uint64_t faults[FAULT_KINDS_COUNT];
-	uint64_t epochs[EPOCHS_COUNTS];
-	double seconds;
-	double cpu_seconds;
 };
 
 enum {
@@ -643,8 +625,9 @@ record_save(const struct command *c, uint64_t seed, const struct schedule *sched
 		perror(c->record);
 		return;
 	}
+	const char *draws = c->config.draws == DRAWS_FIRST ? " --draws 1" : " --draws 3";
 	fprintf(file, "# oskr-sim --replay reads this.\narguments%s%s --seed %" PRIu64 "\n",
-	    c->text, strstr(c->text, " --draws ") == NULL ? " --draws 3" : "", seed);
+	    c->text, strstr(c->text, " --draws ") == NULL ? draws : "", seed);
 	schedule_write(schedule, file);
 	fclose(file);
 }
@@ -709,6 +692,7 @@ failure_explain(const struct command *c, uint64_t seed, const struct sim_report 
 	if (c->shrink_runs > 0 && report->attacks == 0 && (!own || c->record != NULL)) {
 		struct sim_config config = c->config;
 		config.seed = seed;
+		config.schedule = c->replay != NULL ? &c->schedule : NULL;
 		uint32_t runs = shrink(&config, &shortest, c->shrink_runs);
 		struct sim_report again;
 		config.schedule = &shortest;
@@ -719,60 +703,11 @@ failure_explain(const struct command *c, uint64_t seed, const struct sim_report 
 		printf("  with it: %s\n", again.violation);
 		record_save(c, seed, &shortest);
 	}
-	printf("  reproduce: oskr-sim%s --seed %" PRIu64 " --trace\n", c->text, seed);
+	if (c->replay == NULL)
+		printf("  reproduce: oskr-sim%s --seed %" PRIu64 " --trace\n", c->text, seed);
 	if (c->record != NULL)
 		printf("  shortest:  oskr-sim --replay %s --trace\n", c->record);
 	schedule_free(&shortest);
-}
-
-static void
-campaign_add(struct campaign *all, const struct sim_report *r)
-{
-	all->runs++;
-	all->failures += r->failed;
-	all->undecided += r->undecided;
-	all->events += r->events;
-	all->bursts += r->bursts;
-	all->delivered += r->delivered;
-	all->operations += r->operations;
-	all->virtual_ns += r->virtual_ns;
-	if (r->flight_peak > all->flight_peak)
-		all->flight_peak = r->flight_peak;
-	if (r->views_healed > all->views_max)
-		all->views_max = r->views_healed;
-	if (r->settled_ns > all->settled_ns)
-		all->settled_ns = r->settled_ns;
-	for (uint32_t i = 0; i < FAULT_KINDS_COUNT; i++)
-		all->faults[i] += r->faults[i];
-	for (uint32_t i = 0; i < EPOCHS_COUNTS; i++)
-		all->epochs[i] += r->epochs[i];
-}
-
-static void
-campaign_print(const struct campaign *all)
-{
-	double wall = all->seconds > 0 ? all->seconds : 1e-9;
-	double cpu = all->cpu_seconds > 0 ? all->cpu_seconds : 1e-9;
-	printf("seeds %" PRIu64 " events %" PRIu64 " bursts %" PRIu64 " delivered %" PRIu64
-	       " operations %" PRIu64 " virtual %.0f s wall %.2f s cpu %.2f s\n",
-	    all->runs, all->events, all->bursts, all->delivered, all->operations,
-	    (double)all->virtual_ns * 1e-9, all->seconds, all->cpu_seconds);
-	printf("delivered/s %.0f of wall time, %.0f of CPU time\n", (double)all->delivered / wall,
-	    (double)all->delivered / cpu);
-	printf("faults");
-	for (uint32_t i = 0; i < FAULT_KINDS_COUNT; i++) {
-		if (all->faults[i] > 0)
-			printf(" %s %" PRIu64, fault_name((enum fault_kind)i), all->faults[i]);
-	}
-	for (enum epochs_count i = 0; all->epochs[EPOCHS_CHANGES] > 0 && i < EPOCHS_COUNTS; i++)
-		printf("%s %s %" PRIu64, i == 0 ? "\nepochs" : "", epochs_count_name(i),
-		    all->epochs[i]);
-	printf("\nafter the faults, at worst: %" PRIu64
-	       " view changes, %.3f s until all was answered\n",
-	    all->views_max, (double)all->settled_ns * 1e-9);
-	printf("under way at once, at most: %" PRIu64 " datagrams\n", all->flight_peak);
-	printf("histories undecided %" PRIu64 "\nfailures %" PRIu64 "\n", all->undecided,
-	    all->failures);
 }
 
 /* Runs that were meant to have faults, and had none, have tested nothing. */
@@ -827,7 +762,7 @@ runs_make(struct command *c)
 		run_print(c, config.seed, &report);
 		if (!c->quiet || report.failed)
 			attack_print(&report);
-		if (report.failed && c->replay != NULL)
+		if (report.failed && c->replay != NULL && c->record == NULL)
 			printf("  %s\n", report.violation);
 		else if (report.failed)
 			failure_explain(c, config.seed, &report);

@@ -35,7 +35,7 @@ enum {
 	FAULTS_MAX = 8192,  /* of a branch */
 	SECONDS_DEFAULT = 60,
 	HUNG_SECONDS = 300, /* of CPU time in one process: a step does not return */
-	SHRINK_RUNS = 300,
+	SHRINK_RUNS = 2000,
 	TWINS_ROUNDS_MAX = 8,
 	TWINS_REPLICAS_MAX = 7,
 	STREAM_SEARCH = 30,

@@ -5,8 +5,14 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* Long failures get fewer tries: so many events in all. */
-enum { EVENTS_MAX = 50000000 };
+enum {
+	EVENTS_MAX = 50000000,	/* in all, so long failures get fewer tries */
+	RANGES_COUNT_MIN = 24,	/* faults; a shorter schedule is left to items_shrink() */
+	RANGES_SIZES = 3,	/* at least a half, a quarter and an eighth of the schedule */
+	RANGES_MISSES_MAX = 64, /* in a row, for each size */
+	FIRST_MISSES_MAX = 16,	/* then halving a search's schedule gives way to random ranges */
+	STREAM_RANGES = 33,
+};
 
 struct shrinker {
 	struct sim_config config;
@@ -47,10 +53,48 @@ without(struct schedule *to, const struct schedule *from, uint32_t first, uint32
 	}
 }
 
-/* Leaves out chunks, ever smaller ones, as long as it still fails. */
+/* Leaves out all faults of a kind. */
 static void
-items_shrink(struct shrinker *s, struct schedule *best)
+kinds_shrink(struct shrinker *s, struct schedule *best)
 {
+	for (uint32_t kind = 0; kind < FAULT_KINDS_COUNT; kind++) {
+		s->trial.count = 0;
+		for (uint32_t i = 0; i < best->count; i++) {
+			if (best->list[i].kind != kind)
+				schedule_add(&s->trial, &best->list[i]);
+		}
+		if (s->trial.count < best->count && fails(s, &s->trial))
+			schedule_copy(best, &s->trial);
+	}
+}
+
+/*
+ * Leaves out long ranges at random places. Any omission shifts the timing of all later steps, so a
+ * deep failure survives a large one about as often as a small one, and the short run costs less.
+ */
+static void
+ranges_shrink(struct shrinker *s, struct schedule *best)
+{
+	struct random r;
+	random_init(&r, s->config.seed, STREAM_RANGES);
+	for (uint32_t misses = 0; misses < RANGES_SIZES * RANGES_MISSES_MAX &&
+				  best->count >= RANGES_COUNT_MIN && s->runs_left > 0;) {
+		uint32_t least = best->count >> (1 + misses / RANGES_MISSES_MAX);
+		uint32_t length = least + (uint32_t)random_below(&r, least);
+		uint32_t first = (uint32_t)random_below(&r, best->count - length + 1);
+		without(&s->trial, best, first, first + length);
+		misses = fails(s, &s->trial) ? 0 : misses + 1;
+		if (misses == 0)
+			schedule_copy(best, &s->trial);
+	}
+}
+
+/* Leaves out chunks, ever smaller ones, as long as it still fails, or until so many tries in a row
+   have missed the failure. */
+static void
+items_shrink(struct shrinker *s, struct schedule *best, uint32_t misses_max)
+{
+	uint32_t misses = 0;
 	if (best->count > 0) {
 		without(&s->trial, best, 0, best->count);
 		if (fails(s, &s->trial))
@@ -63,6 +107,9 @@ items_shrink(struct shrinker *s, struct schedule *best)
 			if (fails(s, &s->trial)) {
 				schedule_copy(best, &s->trial);
 				any = true;
+				misses = 0;
+			} else if (++misses == misses_max) {
+				return;
 			} else {
 				at += chunk;
 			}
@@ -147,6 +194,20 @@ waits_shrink(struct shrinker *s, struct schedule *best)
 	}
 }
 
+/* For a search's schedule. Shorter waits and loads can make more faults needless. */
+static void
+steps_shrink(struct shrinker *s, struct schedule *best)
+{
+	uint32_t before = 0;
+	do {
+		ranges_shrink(s, best);
+		kinds_shrink(s, best);
+		waits_shrink(s, best);
+		before = best->count;
+		items_shrink(s, best, UINT32_MAX);
+	} while (best->count < before && s->runs_left > 0);
+}
+
 uint32_t
 shrink(const struct sim_config *config, struct schedule *shortest, uint32_t runs_max)
 {
@@ -159,13 +220,12 @@ shrink(const struct sim_config *config, struct schedule *shortest, uint32_t runs
 	sim_run(&s.config, &report);
 	s.violation = report.violation;
 	s.config.planned = NULL;
-	items_shrink(&s, shortest);
+	items_shrink(&s, shortest, config->search ? FIRST_MISSES_MAX : UINT32_MAX);
 	if (config->search) {
-		waits_shrink(&s, shortest);
-		items_shrink(&s, shortest);
+		steps_shrink(&s, shortest);
 	} else if (!preset_is_swarm(config->preset)) {
 		messages_name(&s, shortest);
-		items_shrink(&s, shortest);
+		items_shrink(&s, shortest, UINT32_MAX);
 		spans_shrink(&s, shortest);
 	}
 	schedule_free(&s.trial);

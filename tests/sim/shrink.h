@@ -3,7 +3,8 @@
  * Delta debugging (Zeller, Hildebrandt: Simplifying and isolating
  * failure-inducing input, TSE 2002) on the schedule of faults of a run that
  * fails: first on the faults as drawn, then on the single messages that they
- * struck, then on how long the rest last. One thread.
+ * struck, then on how long the rest last. A search's long schedules also lose
+ * random ranges and whole kinds of faults. One thread.
  */
 #ifndef OSKR_TESTS_SIM_SHRINK_H
 #define OSKR_TESTS_SIM_SHRINK_H

@@ -128,7 +128,8 @@ struct dag {
  * 1. Silent authors are not waited for. This lasts while those outside a quorum could be leading.
  * 2. All are waited for, up to a view timeout. This lasts while the f faulty ones could be leading,
  *    so a network that delivers well within that timeout has a commit by its end.
- * 3. The wait grows.
+ * 3. The wait grows, until it outlasts any outage. It then stays for another 3f rounds, because
+ *    liars who lead in a row can split the votes with twins, and so spend that many without a wait.
  */
 static inline uint32_t
 dag_rounds_hasty(const struct protocol_config *config)
@@ -146,7 +147,7 @@ dag_rounds_timed(const struct protocol_config *config)
 static inline uint32_t
 dag_rounds_max(const struct protocol_config *config)
 {
-	return dag_rounds_timed(config) + 2U * DAG_DEPTH;
+	return dag_rounds_timed(config) + 2U * DAG_DEPTH + 3U * config->faults;
 }
 
 struct dag_shape dag_shape(const struct protocol_config *config);

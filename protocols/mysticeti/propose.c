@@ -14,7 +14,8 @@ enum {
 	TARDY_TURNS = 8,   /* times n rounds: a leader that outlasted a wait is not waited for */
 	USUAL_ROUNDS = 8,  /* beyond the last commit; an indirect decision fits in them */
 	WAIT_DOUBLINGS = 6,
-	GENTLE_ROUNDS = 40,   /* of the last stage; the rest outlast any outage */
+	GROWING_ROUNDS = 2 * DAG_DEPTH - USUAL_ROUNDS, /* of the last stage */
+	GENTLE_ROUNDS = 40,			       /* of those; the rest outlast any outage */
 	HEAD_START_PART = 64, /* of a round trip: for a block's segments, before deferred replies */
 };
 
@@ -57,7 +58,8 @@ wait_ns(const struct mysticeti *r, uint64_t round)
 	if (is_overtaken(d, round))
 		return 0;
 	bool hasty = late <= dag_rounds_hasty(config);
-	uint64_t last_stage = late - min_u64(late, dag_rounds_timed(config));
+	uint64_t last_stage =
+	    min_u64(late - min_u64(late, dag_rounds_timed(config)), GROWING_ROUNDS);
 	doublings += last_stage / 4 + last_stage - min_u64(last_stage, GENTLE_ROUNDS);
 	for (uint16_t i = 0; i < d->n; i++) {
 		bool lively = d->authors[i].latest + LIVELY_ROUNDS >= round &&

@@ -342,7 +342,10 @@ empty_give(uint64_t round, const char *authors, const char *parents, int omitted
 	}
 }
 
-/* While e is away, f and g keep the rounds going and never vote for the first leader. */
+/*
+ * While e is away, f and g keep the rounds going and never vote for the first leader. After its
+ * return, the votes are split for as many rounds as two liars can lead, in which nobody waits.
+ */
 static void
 liars_cannot_spend_all_rounds_in_an_outage(void)
 {
@@ -361,6 +364,12 @@ liars_cannot_spend_all_rounds_in_an_outage(void)
 	CU_ASSERT(r->order.cursor.slot == 0 && last > 60);
 	for (uint64_t round = 1; round <= last; round++)
 		empty_give(round, "e", "abcdefg", -1);
+	for (uint32_t split = 0; split < 3 * (N / 3); split++, last++) {
+		timers_run();
+		empty_give(last + 1, "bcd", "abcdefg", -1);
+		empty_give(last + 1, "efg", "abcdefg", (int)(last % N));
+	}
+	CU_ASSERT_EQUAL(r->order.cursor.slot, 0);
 	for (timers_run(); r->order.cursor.slot == 0 && r->own.round > last; timers_run())
 		empty_give(++last, "bcdefg", "abcdefg", -1);
 	CU_ASSERT(r->order.cursor.slot > 0);

@@ -299,12 +299,13 @@ rounds_without_a_commit_are_bounded(void)
 	CU_ASSERT_EQUAL(r->own.round, dag_rounds_max(&r->me.config));
 }
 
-/* Two rounds are left, which suffice if b's block gets its votes. */
+/* Two rounds are left beside the three that a lying leader could waste. They suffice if b's block
+   gets its votes. */
 static void
 slow_leader_await(uint64_t suspect_until)
 {
 	start((struct rig){.way = EVENT_MESSAGE});
-	const uint64_t round = dag_rounds_max(&r->me.config) - 2;
+	const uint64_t round = dag_rounds_max(&r->me.config) - 3 - 2;
 	rounds_waste(round - 1);
 	r->dag.authors[1].suspect_until = suspect_until;
 	rig.way = EVENT_REMEMBERED;

@@ -326,7 +326,7 @@ on_read_refused(struct client *c, const struct event *event, struct outbox *out)
  * A sequencer gives every copy a slot of the log, so the retries of many operations could fill it
  * faster than it advances. Answers show that it does advance, and earn credit. Without credit
  * retries are limited in rate, and repeated ones cost more. The others go to the replicas alone,
- * whose leader passes each request on once; after that, replicas repeat only their oldest.
+ * whose leader passes each request on as its log has room: see sequenced_relay_ns().
  */
 static replica_set
 retry_receivers(struct client *c, uint32_t index, uint64_t now_ns)

@@ -210,11 +210,10 @@ bool
 minbft_order_abstains(const struct minbft *r)
 {
 	uint64_t checkpoint = (r->committed / r->interval + 1) * r->interval;
-	if (!minbft_active(r) || minbft_leads(r))
-		return false;
-	if (r->said.slot < r->checkpoints.stable && !resume_is_affordable(r))
+	bool backs = minbft_active(r) && !minbft_leads(r);
+	if (backs && r->said.slot < r->checkpoints.stable && !resume_is_affordable(r))
 		return true;
-	return r->said.slot < checkpoint && minbft_log_is_stale(r, checkpoint);
+	return backs && r->said.slot < checkpoint && minbft_log_is_stale(r, checkpoint);
 }
 
 /* ---- what is decided ----------------------------------------------------------------- */

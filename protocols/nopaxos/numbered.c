@@ -143,6 +143,8 @@ nopaxos_on_stamp(struct vr *r, const struct event *event, struct outbox *out)
 		else if (r->me.config.batch_count_max > 1)
 			bad_tell(r, event, out);
 	}
+	if (news && !vr_log_fits(r, seq))
+		sequenced_on_overflow(r);
 	if (r->active)
 		nopaxos_advance(r, out);
 	overrun_follow(r);

@@ -170,9 +170,13 @@ specpaxos_on_stamp(struct vr *r, const struct event *event, struct outbox *out)
 	/* Clients ask it next, and only one that has a session passes anything on. */
 	sequenced_of(r)->sequencer = m->header->sender - r->me.config.replicas_count;
 	uint64_t end = seq + specpaxos_reserved(r, m);
-	if (!r->active || specpaxos_is_known(r, (const void *)cursor.at) || !vr_log_fits(r, end) ||
+	if (!r->active || specpaxos_is_known(r, (const void *)cursor.at) ||
 	    (!vr_leads(r) && seq > r->exact + a->tentative_max))
 		return;
+	if (!vr_log_fits(r, end)) {
+		sequenced_on_overflow(r);
+		return;
+	}
 	entry_put(r, m->body, m->body_size, out);
 	specpaxos_remember_arrived(r, out);
 	if (seq == a->target)

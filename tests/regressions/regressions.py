@@ -8,7 +8,8 @@ The fields of a case in cases.toml:
     faulty       what replaces it when a program of this directory runs with OSKR_UNFIXED=CASE
     failure      part of the message with which the run must then fail
     views        instead: only then does it reach this view, as when bft/churn.h rescues it
-    also         another case, whose fix would hide the fault and is undone too
+    also         other cases, separated by spaces, whose fixes would hide the fault and are
+                 undone too
     run, seed    the simulator's options
     faults       its schedule, if the seed is not to draw one; a long one is in schedules/
     suite        instead of these three: unit_SUITE.c has a story with the name of the case
@@ -39,7 +40,7 @@ def rewrite(file):
     for name, case in CASES.items():
         if case["file"] == file:
             undone = " || ".join(f'UNFIXED("{other}")' for other in CASES
-                                 if name in (other, CASES[other].get("also")))
+                                 if name in (other, *CASES[other].get("also", "").split()))
             text = text.replace(case["fixed"],
                                 f'({undone} ? ({case["faulty"]}) : ({case["fixed"]}))')
     print(PRELUDE + text)

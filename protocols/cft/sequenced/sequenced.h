@@ -48,10 +48,11 @@ struct sequenced {
 	bool announced;	       /* the leader has told its followers of `life` */
 	uint64_t synced;       /* the end of the log in the leader's last SYNC */
 	uint64_t synced_ns;
-	uint64_t begun_ns;   /* when this replica entered its view; 0: it is still in the first */
-	uint64_t detour_ns;  /* when a request last came that was not sent to a sequencer */
-	uint64_t relayed;    /* the slot that the last relay may get */
-	uint64_t relayed_ns; /* until then it may be held up by a link with gaps */
+	uint64_t begun_ns;    /* when this replica entered its view; 0: it is still in the first */
+	uint64_t detour_ns;   /* when a request last came that was not sent to a sequencer */
+	uint64_t relayed;     /* the slot that the last relay may get */
+	uint64_t relayed_ns;  /* until then it may be under way */
+	uint64_t requeued_ns; /* when the waiting requests last became due for another relay */
 	uint32_t checkpoints_count;
 	struct sequenced_checkpoint checkpoints[SEQUENCED_CHECKPOINTS_MAX];
 	uint8_t *bundles;
@@ -98,6 +99,11 @@ void sequenced_on_request(struct vr *r, const struct message *m, struct outbox *
  */
 uint64_t sequenced_relay_ns(const struct vr *r);
 void sequenced_relay(struct vr *r, struct outbox *out);
+/*
+ * An ORDERED has found no room in the log. It may have been a relay, so the leader repeats its
+ * relays about once per timeout: the oldest first, and no more at a time than the log has room for.
+ */
+void sequenced_on_overflow(struct vr *r);
 /* For the hooks of these names. */
 bool sequenced_may_begin(struct vr *r, struct outbox *out);
 void sequenced_on_leave(struct vr *r);

@@ -186,5 +186,18 @@ sequenced_relay(struct vr *r, struct outbox *out)
 	struct sequenced *s = sequenced_of(r);
 	uint64_t last = max_u64(r->heard, r->log.last);
 	s->relayed = max_u64(last, r->me.now_ns < s->relayed_ns ? s->relayed : 0) + 1;
-	s->relayed_ns = r->me.now_ns + 2 * sequenced_gap_ns(r);
+	s->relayed_ns = r->me.now_ns +
+			max_u64(2 * sequenced_gap_ns(r), r->tick_ns + r->me.config.round_trip_ns);
+}
+
+void
+sequenced_on_overflow(struct vr *r)
+{
+	struct sequenced *s = sequenced_of(r);
+	uint64_t timeout_ns = backoff_timeout_ns(&r->backoff, &r->me);
+	if (!vr_leads(r) || r->me.now_ns - s->requeued_ns < timeout_ns ||
+	    requests_waited_ns(&r->requests) < timeout_ns)
+		return;
+	s->requeued_ns = r->me.now_ns;
+	pool_requeue(&r->requests.pool);
 }

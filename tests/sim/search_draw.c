@@ -26,6 +26,7 @@ enum {
 	OBSTRUCTION_ODDS = 24, /* one in so many endings in which liars go on */
 	FAIRNESS_ODDS = 12,    /* of all endings */
 	INTERVAL_LONG = 64,
+	CROWD_PER_SLOT = 32,
 	AUDIT_EVERY = 32,
 };
 
@@ -111,14 +112,15 @@ lanes_draw(const struct sim_config *config)
 	return !o.mode->lanes && random_mix(config->seed) % 10 == 0 && terms_lanes_fit(&o, &error);
 }
 
-/* A sequenced mode's log needs a slot for each client, or these wait for their timers. */
+/* A sequencer does not queue, so a crowd of clients overflows such a short log. */
 static void
 interval_shrink(const struct options *given, struct options *o, struct random *r)
 {
 	uint32_t interval = PICK(r, 1, 1, 2, 3);
-	if (options_given(given, OPTION_CHECKPOINT_INTERVAL) ||
-	    options_given(given, OPTION_WINDOW) || (o->mode->sequenced && o->clients > interval))
+	if (options_given(given, OPTION_CHECKPOINT_INTERVAL) || options_given(given, OPTION_WINDOW))
 		return;
+	if (o->mode->sequenced && o->clients > interval && !options_given(given, OPTION_CLIENTS))
+		o->clients = CROWD_PER_SLOT * interval;
 	o->checkpoint_interval = interval;
 	o->window = min_u32(o->window, interval);
 }

@@ -112,14 +112,18 @@ lanes_draw(const struct sim_config *config)
 	return !o.mode->lanes && random_mix(config->seed) % 10 == 0 && terms_lanes_fit(&o, &error);
 }
 
-/* A sequencer does not queue, so a crowd of clients overflows such a short log. */
+/*
+ * A sequencer does not queue, so a crowd of clients overflows such a short log. Behind a slow disk
+ * no protocol could serve that crowd within the service bound.
+ */
 static void
 interval_shrink(const struct options *given, struct options *o, struct random *r)
 {
 	uint32_t interval = PICK(r, 1, 1, 2, 3);
 	if (options_given(given, OPTION_CHECKPOINT_INTERVAL) || options_given(given, OPTION_WINDOW))
 		return;
-	if (o->mode->sequenced && o->clients > interval && !options_given(given, OPTION_CLIENTS))
+	if (o->mode->sequenced && o->clients > interval && o->data == NULL &&
+	    !options_given(given, OPTION_CLIENTS))
 		o->clients = CROWD_PER_SLOT * interval;
 	o->checkpoint_interval = interval;
 	o->window = min_u32(o->window, interval);

@@ -379,7 +379,7 @@ members_extend(struct minbft *r, uint64_t from, replica_set *members)
 							     r->peers[who].clock_agrees)))
 			*members |= replica_bit(who);
 		else if (!has_left(r, t) || !minbft_log_is_premature(r, from, t->slot))
-			awaited |= minbft_is_recent(r, r->peers[who].linked_ns);
+			awaited |= minbft_is_recent(r, r->peers[who].heard_ns);
 	}
 	return !awaited || r->me.now_ns - r->full_ns >= timeout_ns(r) / 4;
 }

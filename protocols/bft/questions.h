@@ -52,7 +52,7 @@ struct question_numbers {
 /*
  * Is the number new, and so no replay? It is if it exceeds all before. It also is if it shows this
  * host's time, and the peer has jumped over it: that peer's clock was ahead and has been corrected.
- * True at most once for each number.
+ * That ends at the first wrong time that it showed. True at most once for each number.
  */
 bool question_is_newest(struct question_numbers *seen, const struct member *me, uint64_t number);
 

@@ -53,6 +53,8 @@ struct sequenced {
 	uint64_t relayed;     /* the slot that the last relay may get */
 	uint64_t relayed_ns;  /* until then it may be under way */
 	uint64_t requeued_ns; /* when the waiting requests last became due for another relay */
+	uint64_t sharing_ns;  /* when the relays for slot `relayed` were sent */
+	uint32_t sharing;     /* how many they are */
 	uint32_t checkpoints_count;
 	struct sequenced_checkpoint checkpoints[SEQUENCED_CHECKPOINTS_MAX];
 	uint8_t *bundles;
@@ -100,8 +102,8 @@ void sequenced_on_request(struct vr *r, const struct message *m, struct outbox *
 uint64_t sequenced_relay_ns(const struct vr *r);
 void sequenced_relay(struct vr *r, struct outbox *out);
 /*
- * An ORDERED has found no room in the log. It may have been a relay, so the leader repeats its
- * relays about once per timeout: the oldest first, and no more at a time than the log has room for.
+ * An ORDERED has found no room in the log. It may have been a relay. So while a request waits for
+ * over a timeout, the leader keeps repeating its relays: the oldest first, as the log has room.
  */
 void sequenced_on_overflow(struct vr *r);
 /* For the hooks of these names. */

@@ -2,7 +2,10 @@
 /* A replica's dealings with its sequencer. See sequenced.h. One core. */
 #include "protocols/cft/sequenced/sequenced.h"
 
-enum { RELAY_TICKS = 2 }; /* until the leader relays a request that has not come back */
+enum {
+	RELAY_TICKS = 2, /* until the leader relays a request that has not come back */
+	REPEAT_PART = 4, /* of the view timeout: between repeated relays, beside a round trip */
+};
 
 /* ---- stamps ------------------------------------------------------------------------ */
 
@@ -154,6 +157,14 @@ sequenced_on_request(struct vr *r, const struct message *m, struct outbox *out)
 	requests_take(&r->requests, m, vr_orderer(r), out);
 }
 
+/* A sequencer puts the requests of one burst in one slot, up to batch_count_max. */
+static bool
+relay_shares_slot(const struct vr *r)
+{
+	const struct sequenced *s = sequenced_of(r);
+	return s->sharing_ns == r->me.now_ns && s->sharing < r->me.config.batch_count_max;
+}
+
 uint64_t
 sequenced_relay_ns(const struct vr *r)
 {
@@ -165,7 +176,7 @@ sequenced_relay_ns(const struct vr *r)
 		return TIME_NEVER;
 	const struct sequenced *s = sequenced_of(r);
 	if (r->me.now_ns < s->relayed_ns && s->relayed > r->log.last &&
-	    !vr_log_fits(r, s->relayed + 1))
+	    !vr_log_fits(r, s->relayed + 1) && !relay_shares_slot(r))
 		return s->relayed_ns;
 	uint64_t oldest_ns = requests_oldest_ns(&r->requests);
 	if (oldest_ns <= sequenced_of(r)->begun_ns || oldest_ns <= sequenced_of(r)->detour_ns ||
@@ -184,7 +195,13 @@ sequenced_relay(struct vr *r, struct outbox *out)
 	outbox_relay(out, send, pool_request(pool, at - 1));
 	pool_order(pool, at - 1);
 	struct sequenced *s = sequenced_of(r);
+	if (relay_shares_slot(r)) {
+		s->sharing++;
+		return;
+	}
 	uint64_t last = max_u64(r->heard, r->log.last);
+	s->sharing = 1;
+	s->sharing_ns = r->me.now_ns;
 	s->relayed = max_u64(last, r->me.now_ns < s->relayed_ns ? s->relayed : 0) + 1;
 	s->relayed_ns = r->me.now_ns +
 			max_u64(2 * sequenced_gap_ns(r), r->tick_ns + r->me.config.round_trip_ns);
@@ -194,10 +211,11 @@ void
 sequenced_on_overflow(struct vr *r)
 {
 	struct sequenced *s = sequenced_of(r);
-	uint64_t timeout_ns = backoff_timeout_ns(&r->backoff, &r->me);
-	if (!vr_leads(r) || r->me.now_ns - s->requeued_ns < timeout_ns ||
+	uint64_t timeout_ns = r->me.config.view_timeout_ns;
+	uint64_t pause_ns = timeout_ns / REPEAT_PART + r->me.config.round_trip_ns;
+	if (!vr_leads(r) || r->me.now_ns - s->requeued_ns < pause_ns ||
 	    requests_waited_ns(&r->requests) < timeout_ns)
 		return;
 	s->requeued_ns = r->me.now_ns;
-	pool_requeue(&r->requests.pool);
+	apply_requeue(&r->apply, &r->log, &r->requests);
 }

@@ -78,7 +78,7 @@ leader_vote(struct vr *r, const struct message *m, uint64_t seq, struct outbox *
 		f->stream.base = seq - f->highest;
 	if (!fastpaxos_fits(r, seq + specpaxos_reserved(r, m))) {
 		f->stream.base--;
-		sequenced_on_overflow(r);
+		sequenced_on_overflow(r, m, out);
 		return;
 	}
 	fastpaxos_stage(r, seq, m->body, m->body_size, out);

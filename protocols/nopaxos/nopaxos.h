@@ -32,6 +32,13 @@ enum { NOPAXOS_REPLIES_MAX = 64 }; /* in a step: those of a batch, at least */
  * `first`. A bit for each place of the log follows, set where there is no request.
  */
 
+/* The slots between which requests have found the log full. */
+struct nopaxos_overflow {
+	uint64_t view;
+	uint64_t first;
+	uint64_t last;
+};
+
 struct nopaxos {
 	struct sequenced sequenced;
 	uint64_t base;	      /* the session's number 1 is the slot behind this one */
@@ -42,6 +49,7 @@ struct nopaxos {
 	uint64_t gap_ns;      /* the next slot is missing since then; 0: it is not */
 	uint64_t repeat_ns;   /* the least time until an unfinished range is asked for again */
 	uint64_t pause_ns;    /* when the leader next pauses its sequencer; 0: the log has room */
+	struct nopaxos_overflow overflow;
 	bool lags;	      /* since the last no-op, a request has come too late */
 	bool gap_asked;	      /* others have been asked for it */
 	uint64_t *taken;      /* no-ops of the view whose log is on its way */

@@ -102,6 +102,25 @@ overrun_follow(struct vr *r)
 		n->pause_ns = r->me.now_ns + OVERRUN_TICKS * r->tick_ns;
 }
 
+static void
+overflow_note(struct vr *r, uint64_t seq)
+{
+	struct nopaxos_overflow *o = &nopaxos_of(r)->overflow;
+	if (o->view != r->me.view || o->last <= r->log.last)
+		*o = (struct nopaxos_overflow){.view = r->me.view, .first = seq};
+	o->first = min_u64(o->first, seq);
+	o->last = max_u64(o->last, seq);
+}
+
+/* The leader has had the next slot's request, but no room. Followers have had no more room. */
+static bool
+next_has_overflowed(const struct vr *r)
+{
+	const struct nopaxos_overflow *o = &nopaxos_of(r)->overflow;
+	uint64_t next = r->log.last + 1;
+	return vr_leads(r) && o->view == r->me.view && o->first <= next && next <= o->last;
+}
+
 uint64_t
 nopaxos_pause_ns(const struct vr *r)
 {
@@ -143,8 +162,10 @@ nopaxos_on_stamp(struct vr *r, const struct event *event, struct outbox *out)
 		else if (r->me.config.batch_count_max > 1)
 			bad_tell(r, event, out);
 	}
-	if (news && !vr_log_fits(r, seq))
-		sequenced_on_overflow(r);
+	if (news && !vr_log_fits(r, seq) && r->active && sequenced_all_hold(event)) {
+		overflow_note(r, seq);
+		sequenced_on_overflow(r, m, out);
+	}
 	if (r->active)
 		nopaxos_advance(r, out);
 	overrun_follow(r);
@@ -202,6 +223,8 @@ nopaxos_gap_ns(const struct vr *r)
 	if (n->gap_ns == 0 || (reorder_is_assumed(&r->me) && !vr_leads(r)) || !r->active ||
 	    r->apply.moving || !vr_log_fits(r, r->log.last + 1))
 		return TIME_NEVER;
+	if (next_has_overflowed(r))
+		return n->gap_ns;
 	uint64_t least_ns = PATIENCE_HOLDS * hold_ns + 2 * r->me.config.round_trip_ns;
 	uint64_t asked_ns = max_u64(min_u64(n->patience_ns, patience_max_ns(r)), least_ns);
 	return n->gap_ns + (n->gap_asked ? asked_ns : hold_ns);
@@ -255,7 +278,7 @@ nopaxos_on_gap(struct vr *r, struct outbox *out)
 	n->gaps += first;
 	n->gap_asked = true;
 	n->gap_ns = r->me.now_ns | 1;
-	if (vr_leads(r) && (!first || is_overrun(r))) {
+	if (vr_leads(r) && (!first || is_overrun(r) || next_has_overflowed(r))) {
 		noops_write(r, out);
 		return;
 	}

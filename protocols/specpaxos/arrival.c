@@ -174,7 +174,7 @@ specpaxos_on_stamp(struct vr *r, const struct event *event, struct outbox *out)
 	    (!vr_leads(r) && seq > r->exact + a->tentative_max))
 		return;
 	if (!vr_log_fits(r, end)) {
-		sequenced_on_overflow(r);
+		sequenced_on_overflow(r, m, out);
 		return;
 	}
 	entry_put(r, m->body, m->body_size, out);

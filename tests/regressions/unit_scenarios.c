@@ -230,6 +230,42 @@ static const struct scenario vr_stale_complaint_scenario = {
 	},
 };
 
+static const struct scenario sequenced_overflow_awaits_a_retry_scenario = {
+    .id = "overflow",
+    .story = "the leader relays requests that found its log full, though no retry reaches it",
+    .mode = "nopaxos",
+    .clients = 32,
+    .horizon_ns = 10 * MS,
+    .settings = {.checkpoint_interval = 4},
+    .rules =
+	{
+	    {.type = MESSAGE_REQUEST, .to = R(0), .act = SCENARIO_DROP, .optional = true},
+	    {.type = MESSAGE_REQUEST, .from = R(0)},
+	},
+};
+
+static bool
+overflow_fetch_judge(struct sim *sim, const struct message_header *header, uint16_t to)
+{
+	(void)header;
+	(void)to;
+	sim_fail(sim, "speed: the leader asks for a request that it has dropped");
+	return true;
+}
+
+static const struct scenario nopaxos_fetches_what_overflowed_scenario = {
+    .id = "no-ops",
+    .story = "requests overflow the log, on links that lose and reorder nothing",
+    .mode = "nopaxos",
+    .clients = 32,
+    .fifo = true,
+    .horizon_ns = 10 * MS,
+    .settings = {.checkpoint_interval = 4},
+    .rules = {{.type = VR_FETCH, .from = R(0), .like = overflow_fetch_judge, .optional = true}},
+};
+
+TELL(nopaxos_fetches_what_overflowed)
+TELL(sequenced_overflow_awaits_a_retry)
 TELL(vr_stale_complaint)
 TELL(pbft_fetch_from_equivocator)
 TELL(minbft_wrong_clock_after_outage)
@@ -237,6 +273,8 @@ TELL(minbft_primary_far_behind)
 TELL(neobft_retries_reach_each_sequencer)
 
 static const struct unit_story stories[] = {
+    STORY(sequenced_overflow_awaits_a_retry),
+    STORY(nopaxos_fetches_what_overflowed),
     STORY(vr_stale_complaint),
     STORY(pbft_fetch_from_equivocator),
     STORY(minbft_wrong_clock_after_outage),

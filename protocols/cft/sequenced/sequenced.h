@@ -48,13 +48,13 @@ struct sequenced {
 	bool announced;	       /* the leader has told its followers of `life` */
 	uint64_t synced;       /* the end of the log in the leader's last SYNC */
 	uint64_t synced_ns;
-	uint64_t begun_ns;    /* when this replica entered its view; 0: it is still in the first */
-	uint64_t detour_ns;   /* when a request last came that was not sent to a sequencer */
-	uint64_t relayed;     /* the slot that the last relay may get */
-	uint64_t relayed_ns;  /* until then it may be under way */
-	uint64_t requeued_ns; /* when the waiting requests last became due for another relay */
-	uint64_t sharing_ns;  /* when the relays for slot `relayed` were sent */
-	uint32_t sharing;     /* how many they are */
+	uint64_t begun_ns;   /* when this replica entered its view; 0: it is still in the first */
+	uint64_t detour_ns;  /* when a request last came that was not sent to a sequencer */
+	uint64_t relayed;    /* the slot that the last relay may get */
+	uint64_t relayed_ns; /* until then it may be under way */
+	uint64_t repeat_ns;  /* when the relays are repeated; 0: the log has not overflowed */
+	uint64_t sharing_ns; /* when the relays for slot `relayed` were sent */
+	uint32_t sharing;    /* how many they are */
 	uint32_t checkpoints_count;
 	struct sequenced_checkpoint checkpoints[SEQUENCED_CHECKPOINTS_MAX];
 	uint8_t *bundles;
@@ -101,11 +101,11 @@ void sequenced_on_request(struct vr *r, const struct message *m, struct outbox *
  */
 uint64_t sequenced_relay_ns(const struct vr *r);
 void sequenced_relay(struct vr *r, struct outbox *out);
-/*
- * An ORDERED has found no room in the log. It may have been a relay. So while a request waits for
- * over a timeout, the leader keeps repeating its relays: the oldest first, as the log has room.
- */
-void sequenced_on_overflow(struct vr *r);
+/* An authentic ORDERED has found no room in the log. The leader queues its requests. */
+void sequenced_on_overflow(struct vr *r, const struct message *m, struct outbox *out);
+/* It may have been a relay. So soon after, all that the log lacks is due for a relay again. */
+uint64_t sequenced_repeat_ns(const struct vr *r);
+void sequenced_repeat(struct vr *r);
 /* For the hooks of these names. */
 bool sequenced_may_begin(struct vr *r, struct outbox *out);
 void sequenced_on_leave(struct vr *r);
@@ -269,6 +269,7 @@ sequenced_reply(
 /* The beginning of a table. */
 #define SEQUENCED_TIMERS(ROW) \
 	ROW(vitals_deadline(&r->vitals), vitals_ask(&r->vitals, out)) \
+	ROW(sequenced_repeat_ns(r), sequenced_repeat(r)) \
 	ROW(sequenced_relay_ns(r), sequenced_relay(r, out)) \
 	ROW(WHEN(sequenced_is_due(r)), r->hooks.deliver(r, out))
 

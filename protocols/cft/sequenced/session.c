@@ -158,12 +158,16 @@ sequenced_on_request(struct vr *r, const struct message *m, struct outbox *out)
 	requests_take(&r->requests, m, vr_orderer(r), out);
 }
 
-/* A sequencer puts the requests of one burst in one slot, up to batch_count_max. */
+/*
+ * A sequencer puts the requests of one burst in one slot, up to batch_count_max. They may be too
+ * large for that, or arrive one by one, so this is not relied on after an overflow.
+ */
 static bool
 relay_shares_slot(const struct vr *r)
 {
 	const struct sequenced *s = sequenced_of(r);
-	return s->sharing_ns == r->me.now_ns && s->sharing < r->me.config.batch_count_max;
+	return s->repeat_ns == 0 && s->sharing_ns == r->me.now_ns &&
+	       s->sharing < r->me.config.batch_count_max;
 }
 
 uint64_t

@@ -7,7 +7,7 @@ protocol_mutants += {
   'mutants_nopaxos': files('unit_mutants_nopaxos.c'),
 }
 foreach name : ['late_client', 'late_requests', 'queued_ticks', 'bursty_pauses',
-  'speculation_is_no_service']
+  'speculation_is_no_service', 'unshared_slots']
   test('nopaxos_' + name, sim_here, args: ['--replay', files(name + '.schedule')],
     suite: ['sim', 'simulated'], timeout: 300, env: untouched)
 endforeach

@@ -318,13 +318,15 @@ if get_option('b_sanitize') == 'none'
     'CHAIN_FORMER_VOTES': ['progress: ', ['-m', 'hotstuff2', '--first', '640']],
     'CHAIN_LOCK_IGNORED': ['locks: ', ['-m', 'hotstuff2', '--faults', 'byzantine']],
     'ZYZZYVA_VOTES_MIXED': ['checkpoints: ', ['-m', 'zyzzyva', '--first', '150']],
-    'VR_NOOPS_GONE': ['liveness: ', ['-m', 'nopaxos', '--stamp-batch', '1',
-      '--first', '9001340']],
   }
     test('sim_' + rule.to_lower(), find_program('caught.sh'),
       args: [sim_mutants, rule, found[0], '--faults', 'plots', '--seeds', '2000'] + found[1],
       suite: ['sim', 'simulated'], timeout: 300, env: untouched)
   endforeach
+  test('sim_vr_noops_gone', find_program('caught.sh'),
+    args: [sim_mutants, 'VR_NOOPS_GONE', 'service: ', '--first', '2000014',
+      '--replay', files('../protocols/nopaxos/noops_gone.schedule')],
+    suite: ['sim', 'simulated'], timeout: 300, env: untouched)
 endif
 
 # The invariants of swarm runs (invariants.h). The seeds begin at one that shows it.

@@ -360,24 +360,6 @@ gauges_report(const struct chain *r)
 }
 
 /*
- * One replica has died after reporting a slow disk, and another has left the view that was under
- * way. The rest see the same if the first is still writing and the second lies, so they must wait.
- */
-static void
-dead_writer_excuse(struct sim_node *node, const struct chain *r)
-{
-	struct sim *sim = node->sim;
-	uint64_t *view =
-	    votes_word(&sim->oracle.votes, about(r->me.config.instance, ABOUT_ABANDONED, 0, 0));
-	if (sim->now_ns <= sim->around.horizon_ns)
-		*view = max_u64(*view, r->given_up);
-	else if (set_has(sim->core, node->index) && r->view == *view && r->given_up < r->view &&
-		 (r->heartbeat.late & ~sim->core) != 0)
-		sim->service.excused = min_u64(1U << BACKOFF_DOUBLINGS_MAX,
-		    (sim->now_ns - sim->around.horizon_ns) / sim->options.view_timeout_ns);
-}
-
-/*
  * Half of the journal is reserved for the next restatement (engine/disk/retention.h). Simulated
  * batches are too small to use that up, so they are counted against the plan for the largest ones.
  */
@@ -393,7 +375,7 @@ state_hotstuff(struct sim_node *node, uint16_t instance, bool opened)
 	if (node->sim->config->search) {
 		availability_judge(node, r, opened);
 		ancestry_judge(node, r, opened);
-		dead_writer_excuse(node, r);
+		state_dead_writer(node, &r->heartbeat, r->view, r->given_up);
 	}
 	if (!node->wrote || opened || has_lanes(r))
 		return;

@@ -199,6 +199,7 @@ state_pbft_views(struct sim_node *node, uint16_t instance)
 	const struct pbft *r = node_machine(node, instance);
 	bool entered = is_first(node, r, &r->entered);
 	departure_judge(node, r);
+	state_dead_writer(node, &r->heartbeat, r->me.view, r->active ? 0 : r->me.view - 1);
 	if (node->sim->now_ns > node->sim->around.horizon_ns) {
 		entry_judge(node, r);
 		refusal_judge(node, r);

@@ -8,6 +8,7 @@
 
 #include "engine/api/quorum.h"
 #include "promise.h"
+#include "protocols/bft/heartbeat.h"
 #include "protocols/common/wire.h"
 
 static bool
@@ -245,4 +246,18 @@ oracle_sent(struct oracle *o, uint16_t node, const struct message_header *header
 		hooks->certificates(&m, certificate_judge, o);
 	if (hooks->bound != NULL)
 		hooks->bound(o, node, &m);
+}
+
+void
+state_dead_writer(struct sim_node *node, const struct heartbeat *h, uint64_t view, uint64_t left)
+{
+	struct sim *sim = node->sim;
+	uint64_t *abandoned =
+	    votes_word(&sim->oracle.votes, about(h->me->config.instance, ABOUT_ABANDONED, 0, 0));
+	if (sim->now_ns <= sim->around.horizon_ns)
+		*abandoned = max_u64(*abandoned, left);
+	else if (set_has(sim->core, node->index) && view == *abandoned && left < view &&
+		 (h->late & ~sim->core) != 0)
+		sim->service.excused = min_u64(1U << BACKOFF_DOUBLINGS_MAX,
+		    (sim->now_ns - sim->around.horizon_ns) / sim->options.view_timeout_ns);
 }

@@ -130,6 +130,15 @@ void bound_fetch(struct oracle *o, uint16_t node, const struct message_header *h
 /* A primary knows of no commit that took a later view. */
 void bound_vr(struct oracle *o, uint16_t node, const struct message *m);
 
+/*
+ * Extends the service bound while a replica that died after reporting a slow disk is awaited in a
+ * view that another has left. The rest see the same if the first is still writing and the second
+ * lies. `left` is the last view that this replica has given up.
+ */
+struct heartbeat;
+void state_dead_writer(
+    struct sim_node *node, const struct heartbeat *h, uint64_t view, uint64_t left);
+
 /* No vote is two checkpoints ahead of what may be stable, and a restart makes none stable. */
 struct checkpoints;
 void state_checkpoints(struct sim_node *node, const struct checkpoints *c, bool opened);

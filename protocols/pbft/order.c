@@ -485,6 +485,8 @@ enum verdict
 order_screen_vote(const struct pbft *r, const struct message *m, struct claims *claims)
 {
 	const struct message_header *h = m->header;
+	if (m->own)
+		return VERDICT_STEP;
 	if (!member_proof_fits(&r->me, h) || !log_holds(r, h->seq))
 		return VERDICT_DROP;
 	/* See proposal_is_vote(). */
@@ -560,6 +562,19 @@ order_commit(struct pbft *r, struct slot *s, uint64_t view, const uint8_t *diges
 	order_count_committed(r);
 }
 
+/* The own COMMIT counts once it is on disk. Before, a power cut could leave too few to tell of it.
+ */
+static inline bool
+commits_suffice(struct pbft *r, const struct slot *s, replica_set voters, const struct outbox *out)
+{
+	uint32_t count = quorum_count(voters);
+	if (count != r->me.quorum || remember_is_synced(s, out) ||
+	    !set_has(voters, r->me.config.self))
+		return count >= r->me.quorum;
+	r->sync.seq = s->seq;
+	return false;
+}
+
 /* Others have proven that this batch is committed. */
 static void
 slot_learn(
@@ -580,7 +595,9 @@ void
 order_on_vote(struct pbft *r, const struct message *m, struct outbox *out)
 {
 	const struct message_header *h = m->header;
-	if (!log_holds(r, h->seq))
+	if (m->own)
+		remember_on_synced(r);
+	if (m->own || !log_holds(r, h->seq))
 		return;
 	struct slot *s = log_slot(r, h->seq);
 	enum phase phase = h->type == PBFT_PREPARE ? PHASE_PREPARE : PHASE_COMMIT;
@@ -613,7 +630,7 @@ order_on_vote(struct pbft *r, const struct message *m, struct outbox *out)
 	 * follows.
 	 */
 	if (phase == PHASE_COMMIT && !s->committed && (!ours || !r->active) &&
-	    quorum_count(votes_like(r, s, phase, v)) >= r->me.quorum)
+	    commits_suffice(r, s, votes_like(r, s, phase, v), out))
 		slot_learn(r, s, v->view, v->digest32, out);
 }
 
@@ -804,7 +821,7 @@ order_advance(struct pbft *r, struct slot *s, struct outbox *out)
 		s->commit_sent = true;
 		slot_vote(r, s, PHASE_COMMIT, out);
 	}
-	if (!s->committed && s->prepared && quorum_count(s->commits) >= r->me.quorum)
+	if (!s->committed && s->prepared && commits_suffice(r, s, s->commits, out))
 		order_commit(r, s, s->view, s->digest32);
 	if (s->committed)
 		execute_confirm(r, s, out);

@@ -210,6 +210,38 @@ remember_replies(struct pbft *r, uint64_t seq, uint32_t first, struct outbox *ou
 		outbox_rest_on(out, first, r->records.replies);
 }
 
+/* Even a message to oneself can be lost. */
+uint64_t
+remember_sync_ns(const struct pbft *r)
+{
+	if (r->sync.seq == 0)
+		return TIME_NEVER;
+	return r->sync.asked_ns == 0 ? 0 : r->sync.asked_ns + r->me.config.view_timeout_ns / 2;
+}
+
+void
+remember_sync_ask(struct pbft *r, struct outbox *out)
+{
+	const struct slot *s = log_find(r, r->sync.seq);
+	const struct vote *own = s != NULL ? log_vote(r, s, PHASE_COMMIT, r->me.config.self) : NULL;
+	if (own == NULL || !own->present || remember_is_synced(s, out)) {
+		remember_on_synced(r);
+		return;
+	}
+	struct word word = {PBFT_COMMIT, own->view, s->seq, own->digest32};
+	member_say(&r->me, replica_bit(r->me.config.self), &word, out);
+	out->sends[out->sends_count - 1].flags |= SEND_SYNCED;
+	r->sync.asked_ns = r->me.now_ns;
+}
+
+void
+remember_on_synced(struct pbft *r)
+{
+	r->sync.seq = r->sync.asked_ns = 0;
+	if (r->held_next == 0 || r->held_next > r->committed)
+		r->held_next = r->committed + 1;
+}
+
 /* All that is known of a slot, once more. */
 static void
 slot_restate(const struct pbft *r, const struct slot *s, struct outbox *out)

@@ -385,6 +385,7 @@ on_complaint(struct pbft *r, const struct message *m, struct outbox *out)
 	ROW(WHEN(r->reprepare_next != 0), \
 	    slots_resume(r, &r->reprepare_next, r->reprepare_end, out)) \
 	ROW(WHEN(r->held_next != 0), slots_resume(r, &r->held_next, held_end(r), out)) \
+	ROW(remember_sync_ns(r), remember_sync_ask(r, out)) \
 	ROW(WHEN(read_queue_is_due(&r->reads, r->executed) && execute_may_read(r)), \
 	    read_queue_deliver(&r->reads, r->executed, out)) \
 	ROW(WHEN(execute_ready(r)), execute_deliver(r, out)) \

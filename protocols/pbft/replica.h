@@ -201,6 +201,10 @@ struct pbft {
 		uint64_t proposals; /* after the first own vote in `view`; 0: none yet */
 		uint64_t view;
 	} records;
+	struct {
+		uint64_t seq;	   /* a slot that lacks only the write of the own COMMIT; 0: none */
+		uint64_t asked_ns; /* when the disk was asked to tell of its progress; 0: it has */
+	} sync;
 	uint64_t proposed; /* by this replica as primary of this view */
 	uint64_t made;	   /* the last view that it has sent a NEW-VIEW for */
 	uint64_t made_ns;
@@ -541,6 +545,16 @@ void remember_view(const struct pbft *r, struct outbox *out);
 void remember_vote(struct pbft *r, struct slot *s, const struct word *vote, struct outbox *out);
 /* It is committed, and executed next. */
 void remember_replies(struct pbft *r, uint64_t seq, uint32_t first, struct outbox *out);
+/* A copy of the own COMMIT comes back from the disk, and the slots that waited for it go on. */
+uint64_t remember_sync_ns(const struct pbft *r);
+void remember_sync_ask(struct pbft *r, struct outbox *out);
+void remember_on_synced(struct pbft *r);
+
+static inline bool
+remember_is_synced(const struct slot *s, const struct outbox *out)
+{
+	return out->progress == NULL || out->progress(out->keeper).durable >= s->awaited;
+}
 void remember_decided(struct pbft *r, struct slot *s, struct outbox *out);
 /* For machine.restate. */
 bool remember_restate(const void *self, uint64_t part, struct outbox *out);

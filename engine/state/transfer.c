@@ -31,6 +31,7 @@ enum {
 	SLOW_DOUBLINGS_MAX = 4, /* of TIMEOUT_NS_MAX, for a peer whose answers come even later */
 	STRIKES_SHIFT_MAX = 6,	/* left out for 64 s at most */
 	EXPIRY_FACTOR = 4,	/* a fetch lasts this many timeouts, though blocks trickle */
+	SETBACK_ANSWERS = 4,	/* complete ones, after which a halved fetch is doubled again */
 	PEER_NONE = TRANSFER_PEERS_MAX,
 	HEADER_SIZE = sizeof(struct message_header),
 };
@@ -234,6 +235,25 @@ transfer_screen(const struct transfer *t, const struct message *m, struct claims
 	return VERDICT_STEP;
 }
 
+/*
+ * The most blocks to ask of a peer at once. Where segments are reordered, the messages of one
+ * answer evict each other from the reassembly buffers. So each incomplete answer halves the next.
+ */
+static uint32_t
+ask_blocks_max(const struct transfer *t, const struct transfer_ask *ask)
+{
+	uint32_t count =
+	    TRANSFER_FETCH_MAX >> (ask->setback + SETBACK_ANSWERS - 1) / SETBACK_ANSWERS;
+	return count > t->blocks_per_message ? count : t->blocks_per_message;
+}
+
+static void
+ask_halve(const struct transfer *t, struct transfer_ask *ask)
+{
+	if (t->large && ask_blocks_max(t, ask) > t->blocks_per_message)
+		ask->setback += SETBACK_ANSWERS;
+}
+
 /* The peer owes nothing more: what has not come is asked of whoever is next. */
 static void
 ask_release(struct transfer *t, struct transfer_ask *ask)
@@ -399,10 +419,12 @@ on_blocks(struct transfer *t, uint64_t now_ns, const struct message *m)
 	}
 	if (ask->waiting == 0) {
 		t->asked_count--;
+		ask->setback -= ask->setback > 0;
 		pipelines_offer(t, m->header->sender);
 	} else if (head.flags & BLOCKS_LAST) {
 		if (!ask->useful)
 			ask_disappointed(now_ns, ask);
+		ask_halve(t, ask);
 		ask_release(t, ask);
 	}
 }
@@ -597,6 +619,7 @@ transfer_expire(struct transfer *t, uint64_t now_ns)
 		if (!ask->useful)
 			ask_disappointed(now_ns, ask);
 		ask->overdue = true;
+		ask_halve(t, ask);
 		ask_release(t, ask);
 	}
 }
@@ -701,16 +724,18 @@ blocks_take(struct transfer *t, uint32_t peer, struct state_block *blocks)
 {
 	uint32_t count = 0;
 	uint32_t own = pipeline_index(t, peer);
+	uint32_t most =
+	    own < TRANSFER_PIPELINES ? TRANSFER_FETCH_MAX : ask_blocks_max(t, &t->asks[peer]);
 	for (uint32_t i = 0; i < TRANSFER_PIPELINES; i++)
-		count += pipeline_take_lost(&t->pipelines[(own + i) % TRANSFER_PIPELINES],
-		    blocks + count, TRANSFER_FETCH_MAX - count);
-	while (t->retries_count > 0 && count < TRANSFER_FETCH_MAX)
+		count += pipeline_take_lost(
+		    &t->pipelines[(own + i) % TRANSFER_PIPELINES], blocks + count, most - count);
+	while (t->retries_count > 0 && count < most)
 		blocks[count++] = t->retries[--t->retries_count];
-	if (count < TRANSFER_FETCH_MAX && !t->dry) {
-		uint32_t more = state_transfer_next(
-		    t->state, &t->cursor, blocks + count, TRANSFER_FETCH_MAX - count);
+	if (count < most && !t->dry) {
+		uint32_t more =
+		    state_transfer_next(t->state, &t->cursor, blocks + count, most - count);
 		count += more;
-		t->dry = count < TRANSFER_FETCH_MAX;
+		t->dry = count < most;
 	}
 	return count;
 }

@@ -103,6 +103,7 @@ struct transfer_ask {
 	uint32_t waiting;	 /* bit i: blocks[i] has not come; 0: idle */
 	uint32_t strikes;	 /* wrong blocks */
 	uint32_t slow_doublings; /* of the longest timeout, because answers came even later */
+	uint32_t setback;	 /* complete answers until its fetches have their full size again */
 	bool useful;		 /* a block of this fetch has come */
 	bool hedged;		 /* somebody else was asked for the same */
 	bool overdue;		 /* its answer to this fetch did not come in time, and not since */

@@ -10,6 +10,11 @@
  */
 #include "protocols/zyzzyva/phases.h"
 
+enum {
+	AHEAD_MAX = 64,	    /* bodies that are asked for before their digests are known */
+	AHEAD_PER_BODY = 2, /* for each that comes, so their number doubles in a round trip */
+};
+
 void
 enter_begin(struct zyzzyva *r, const struct pending *p, struct outbox *out)
 {
@@ -36,6 +41,7 @@ enter_again(struct zyzzyva *r)
 	struct pending *p = &r->pending;
 	p->linked = false;
 	p->at = p->top;
+	p->ahead = p->top;
 	memcpy(p->at32, p->top32, 32);
 	r->walk_due = p->present;
 }
@@ -60,6 +66,66 @@ enter_fetch(struct zyzzyva *r, struct outbox *out)
 	/* Everybody has been asked in vain: see members_choose() in leave.c. */
 	if (++p->fetches == r->me.config.replicas_count && p->holder != DECIDE_NOBODY)
 		r->peers[p->holder].unserved = p->view;
+}
+
+/*
+ * Each body names only the one before, so a long history would take a round trip per slot. The peer
+ * that has sent one is asked for its own bodies below. The walk uses those whose digests fit.
+ */
+static void
+fetch_ahead(struct zyzzyva *r, uint16_t peer, struct outbox *out)
+{
+	struct pending *p = &r->pending;
+	/* Our own history most likely has the rest, unless the walk is already within it. */
+	uint64_t floor = p->at > r->top ? max_u64(r->top, r->stable) : r->stable;
+	if (!p->present || p->linked || peer >= r->me.config.replicas_count ||
+	    peer == r->me.config.self)
+		return;
+	p->ahead = min_u64(p->ahead, p->at);
+	for (uint32_t i = 0;
+	     i < AHEAD_PER_BODY && p->ahead > floor + 1 && p->at - p->ahead < AHEAD_MAX; i++) {
+		question_fetch(
+		    &r->me, peer, (struct word){ZYZZYVA_FETCH, r->me.view, --p->ahead, NULL}, out);
+		r->figures.fetches++;
+	}
+}
+
+bool
+enter_wants(const struct zyzzyva *r, const struct message_header *h)
+{
+	const struct pending *p = &r->pending;
+	if (!p->present || p->linked || !ledger_holds(r, h->seq))
+		return false;
+	return h->seq == p->at ? digest_equal(h->digest, p->at32)
+			       : h->seq >= p->ahead && h->seq < p->at;
+}
+
+static bool
+has_empty_bank(const struct slot *s)
+{
+	for (uint32_t i = 0; i < ZYZZYVA_BANKS; i++) {
+		if (!s->banks[i].full)
+			return true;
+	}
+	return false;
+}
+
+void
+enter_on_body(struct zyzzyva *r, const struct message *m, struct outbox *out)
+{
+	const struct message_header *h = m->header;
+	if (!enter_wants(r, h))
+		return;
+	struct slot *s = ledger_slot(r, h->seq);
+	bool next = h->seq == r->pending.at;
+	/* Anybody can have sent one that is not proven yet, so it displaces no other. */
+	if ((!next && !has_empty_bank(s)) || !ledger_store(r, s, m))
+		return;
+	if (next) {
+		r->stirred = true;
+		enter_walk(r, out);
+	}
+	fetch_ahead(r, h->sender, out);
 }
 
 /* What a moved checkpoint leaves of the walk. False: it is a history without the checkpoint. */

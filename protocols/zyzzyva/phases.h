@@ -226,6 +226,9 @@ void enter_again(struct zyzzyva *r);
 bool enter_may_follow(const struct zyzzyva *r);
 /* Asks somebody for the body that the pending history needs next. */
 void enter_fetch(struct zyzzyva *r, struct outbox *out);
+/* Is a BODY the one that the pending history needs next, or one that was asked for ahead? */
+bool enter_wants(const struct zyzzyva *r, const struct message_header *h);
+void enter_on_body(struct zyzzyva *r, const struct message *m, struct outbox *out);
 
 /* ---- remember.c: a replica with a journal; without one, nothing happens ------ */
 
@@ -258,7 +261,6 @@ enum verdict repair_screen_body(
     const struct zyzzyva *r, const struct message *m, struct claims *claims);
 void repair_on_message(struct zyzzyva *r, const struct message *m);
 void repair_on_fetch(struct zyzzyva *r, const struct message *m, struct outbox *out);
-void repair_on_body(struct zyzzyva *r, const struct message *m, struct outbox *out);
 /* Tells all others where this replica stands. */
 void repair_ask(struct zyzzyva *r, struct outbox *out);
 void repair_tick(struct zyzzyva *r, struct outbox *out);

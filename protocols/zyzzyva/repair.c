@@ -13,14 +13,12 @@ enum {
 	RELAYERS = 4,	       /* of the batches that one STATUS asks for, beside the primary */
 };
 
-/* A body that was asked for proves itself: its digest is known. */
+/* A body that was asked for proves itself: its digest is known, or will be. */
 enum verdict
 repair_screen_body(const struct zyzzyva *r, const struct message *m, struct claims *claims)
 {
 	const struct message_header *h = m->header;
-	const struct pending *p = &r->pending;
-	if (h->proof != PROOF_NONE || !p->present || p->linked || h->seq != p->at ||
-	    !digest_equal(h->digest, p->at32) || m->body_size < 32 ||
+	if (h->proof != PROOF_NONE || !enter_wants(r, h) || m->body_size < 32 ||
 	    m->body_size > r->body_size_max)
 		return VERDICT_DROP;
 	if (requests_screen_batch(&r->requests, m->body + 32, m->body_size - 32, NULL) ==
@@ -398,26 +396,15 @@ repair_answer(struct zyzzyva *r, struct outbox *out)
 void
 repair_on_fetch(struct zyzzyva *r, const struct message *m, struct outbox *out)
 {
-	const struct message_header *h = m->header;
-	const struct slot *s = ledger_find(r, h->seq);
-	const struct bank *bank = s != NULL ? ledger_bank(s, h->digest) : NULL;
+	static const uint8_t any32[32];
+	struct message_header h = *m->header;
+	const struct slot *s = ledger_find(r, h.seq);
+	if (s != NULL && h.seq <= r->top && digest_equal(h.digest, any32))
+		memcpy(h.digest, s->history32, sizeof(h.digest));
+	const struct bank *bank = s != NULL ? ledger_bank(s, h.digest) : NULL;
 	if (bank == NULL)
 		return;
 	struct draft answer = {
 	    .type = ZYZZYVA_BODY, .body_size = bank->size, .body = ledger_bytes(r, s, bank)};
-	r->figures.resent += question_serve(&r->fetcher, h, answer, out);
-}
-
-void
-repair_on_body(struct zyzzyva *r, const struct message *m, struct outbox *out)
-{
-	const struct message_header *h = m->header;
-	const struct pending *p = &r->pending;
-	if (!p->present || p->linked || h->seq != p->at || !digest_equal(h->digest, p->at32) ||
-	    !ledger_holds(r, h->seq))
-		return;
-	if (ledger_store(r, ledger_slot(r, h->seq), m)) {
-		r->stirred = true;
-		enter_walk(r, out);
-	}
+	r->figures.resent += question_serve(&r->fetcher, &h, answer, out);
 }

@@ -112,7 +112,7 @@ on_complaint(struct zyzzyva *r, const struct message *m, struct outbox *out)
 	ROW(ZYZZYVA_FETCH, "FETCH", FROM_PEER, 0, ledger_find(r, h->seq) != NULL, \
 	    repair_on_fetch(r, m, out), IGNORED) \
 	ROW(ZYZZYVA_BODY, "BODY", FROM_ANYONE, BODY_ANY, repair_screen_body(r, m, claims), \
-	    repair_on_body(r, m, out), zyzzyva_remember_on_body(r, m)) \
+	    enter_on_body(r, m, out), zyzzyva_remember_on_body(r, m)) \
 	ROW(ZYZZYVA_LIFE, "LIFE", FROM_ANYONE, BODY_ANY, lives_screen(&r->lives, m, claims), \
 	    leave_on_life(r, m), zyzzyva_remember_on_life(r, m)) \
 	ROW(ZYZZYVA_HEARTBEAT, "HEARTBEAT", FROM_ANYONE, BODY_ANY, \

@@ -121,6 +121,7 @@ struct pending {
 	uint8_t top32[32];
 	uint64_t at; /* chain32 is known above; h wanted at `at` is at32 */
 	uint8_t at32[32];
+	uint64_t ahead;	  /* bodies from here up to `at` were asked for by number */
 	uint32_t fetches; /* of the body at `at` */
 	uint32_t holder;  /* the replica whose certificate a NEW-VIEW rests on, or DECIDE_NOBODY */
 	struct commit_certificate proof;

@@ -18,6 +18,7 @@
  *     now and then:   <- STATUS ->         answered with what its sender lacks: SYNC, STABLE, and
  *                     <- VIEW-BEGUN ->     q signatures of VIEW-CONFIRMs
  *                     <- PING              a challenge, clock and limits; a TICK answers it
+ *                     <- BACKLOG           numbers are beyond the log: retries would add to them
  *     lost memory:    <- PROBE             the sequencer numbers a request that is none
  *
  * A view v >= 0 has rank v + 1; rank 0 is the beginning, before any view. The requests of a view
@@ -42,6 +43,7 @@ enum neobft_type {
 	NEOBFT_PROBE,	     /* to the sequencer, or the own disk; no body; seq: not sent before */
 	NEOBFT_PING, /* replica -> sequencer; view: its life; seq: a challenge; digest: struct ping
 		      */
+	NEOBFT_BACKLOG, /* the same, before a PING; seq: the number executed; digest: that PING's */
 	NEOBFT_TYPES_END,
 };
 

@@ -87,6 +87,32 @@ neobft_reports_add(struct neobft_reports *reports, uint32_t faults, const struct
 	agree(reports, faults, event);
 }
 
+void
+neobft_reports_add_backlog(struct neobft_reports *reports, const struct message_header *h)
+{
+	struct ping ping;
+	memcpy(&ping, h->digest, sizeof(ping));
+	check(h->sender < NEOBFT_REPORTS_MAX);
+	if (ping.pulses <= reports->backlog_pulses[h->sender] || h->seq > INT64_MAX)
+		return;
+	reports->backlog_pulses[h->sender] = ping.pulses;
+	reports->executed[h->sender] = (int64_t)h->seq;
+}
+
+uint64_t
+neobft_reports_backlog(const struct neobft_reports *reports, uint32_t quorum)
+{
+	replica_set behind = 0;
+	for (replica_set each = reports->reporters; each != 0; each &= each - 1) {
+		if (reports->backlog_pulses[set_first(each)] >= reports->pulses[set_first(each)])
+			behind |= each & -each;
+	}
+	uint32_t count = quorum_count(behind);
+	if (count < quorum)
+		return UINT64_MAX;
+	return (uint64_t)highest(behind, reports->executed, count - quorum + 1) + 1;
+}
+
 bool
 neobft_reports_time_is_known(
     struct neobft_reports *reports, uint32_t faults, const struct event *event)

@@ -43,6 +43,7 @@ struct retry {
 struct slot {
 	struct retry retried; /* the last retry; a first one may set it back */
 	struct retry newest;
+	uint64_t number; /* the last that a request got, or one less */
 };
 
 struct sequencer {
@@ -55,6 +56,7 @@ struct sequencer {
 	bool paused;	  /* requests are dropped until a view has begun */
 	uint64_t number;  /* the last one given */
 	uint64_t first;	  /* that can be sent again */
+	uint64_t backlog; /* see neobft_reports_backlog() */
 	uint64_t written;
 	uint64_t ring_size;
 	uint64_t pulses;
@@ -125,6 +127,7 @@ init(void *self, const struct protocol_config *config)
 	    (struct stamp){config->cluster, config->self, config->replicas_count, config->protocol};
 	s->everybody = quorum_everybody(config->replicas_count);
 	s->first = 1;
+	s->backlog = UINT64_MAX;
 	s->ring_size = ring_size(config);
 	s->ring = (uint8_t *)(s + 1);
 	s->slots = (struct slot *)(void *)(s->ring + s->ring_size);
@@ -138,7 +141,7 @@ screen(const void *self, const struct message *m, struct claims *claims)
 {
 	const struct sequencer *s = self;
 	const struct message_header *h = m->header;
-	if (h->type == NEOBFT_PING || h->type == NEOBFT_PROBE) {
+	if (h->type == NEOBFT_PING || h->type == NEOBFT_PROBE || h->type == NEOBFT_BACKLOG) {
 		if (h->sender >= s->config.replicas_count || m->body_size != 0 ||
 		    h->proof != PROOF_MAC)
 			return VERDICT_DROP;
@@ -344,8 +347,9 @@ on_ping(struct sequencer *s, const struct event *event, struct outbox *out)
 	if (event->message->header->view == s->life)
 		neobft_reports_add(&s->reports, own->faults, event);
 	/* Even if f of them lie, each reply quorum has a replica that is not ready. */
-	s->paused =
-	    quorum_count(s->reports.pausing) >= quorum_size(own->replicas_count, own->faults);
+	uint32_t quorum = quorum_size(own->replicas_count, own->faults);
+	s->paused = quorum_count(s->reports.pausing) >= quorum;
+	s->backlog = neobft_reports_backlog(&s->reports, quorum);
 	tick(s, event, out);
 	if (!s->reports.known)
 		return;
@@ -406,6 +410,9 @@ request_admit(struct sequencer *s, const struct message_header *h, uint64_t now_
 	bool whole = (h->view & BFT_WHOLE) != 0;
 	uint64_t attempt = h->view >> BFT_ATTEMPT_SHIFT;
 	const struct retry retry = {.timestamp = h->seq, .attempt = 2 * attempt + whole};
+	/* A copy is still queued. More of them could lengthen the queue faster than it drains. */
+	if (h->seq == slot->newest.timestamp && slot->number >= s->backlog)
+		return false;
 	if (whole) {
 		if (attempt != 0 && !retry_is_newer(&retry, &slot->retried))
 			return false;
@@ -441,11 +448,15 @@ on_message(struct sequencer *s, const struct event *event, struct outbox *out)
 		on_probe(s, h);
 	} else if (h->type == NEOBFT_PING) {
 		on_ping(s, event, out);
+	} else if (h->type == NEOBFT_BACKLOG) {
+		if (h->view == s->life)
+			neobft_reports_add_backlog(&s->reports, h);
 	} else {
 		if ((h->view & REQUEST_TIMED) != 0 && !time_read(s, event, out))
 			return;
 		if (s->paused || !request_admit(s, h, event->now_ns))
 			return;
+		s->slots[h->sender].number = s->number + 1;
 		order(s, event->message, out);
 		s->ticks = 0;
 		if (s->pulses != 0) /* the first TICK announces this life */

@@ -21,6 +21,15 @@ wants_pause(const struct neobft *r)
 	return r->overrun && (!r->active || (young && r->stable < min_u64(r->start.seq, r->voted)));
 }
 
+static bool
+has_backlog(const struct neobft *r, uint32_t index)
+{
+	const struct source *s = &r->sources[index];
+	return r->active && index == neobft_source(r) && s->life == r->start.life &&
+	       r->executed >= r->start.seq &&
+	       s->last + r->start.seq > neobft_last(r) + r->start.number;
+}
+
 /* `life` and `pulses` are those of the TICK that it echoes. */
 static void
 ping_send(struct neobft *r, uint32_t index, const struct source *echoed, struct outbox *out)
@@ -44,7 +53,14 @@ ping_send(struct neobft *r, uint32_t index, const struct source *echoed, struct 
 	    .flags = SEND_FREE,
 	    .digest32 = &ping,
 	};
-	member_send(&r->me, replica_bit(config->replicas_count + index), &draft, out);
+	replica_set to = replica_bit(config->replicas_count + index);
+	if (has_backlog(r, index) && echoed->life == r->start.life) {
+		struct draft backlog = draft;
+		backlog.type = NEOBFT_BACKLOG;
+		backlog.seq = r->start.number + (r->executed - r->start.seq);
+		member_send(&r->me, to, &backlog, out);
+	}
+	member_send(&r->me, to, &draft, out);
 }
 
 static void

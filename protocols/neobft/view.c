@@ -9,6 +9,7 @@
 #include "protocols/neobft/replica.h"
 
 enum {
+	QUEUED_PER_CLIENT = 8, /* numbers that a view takes over from before its start, at most */
 	GRACE_PART = 8, /* of the view timeout: a leader waits so long for all VIEW-CHANGEs */
 	CHALLENGE_TIMEOUTS = 2, /* plain ones that a lone WISH allows beyond the view's timeout */
 };
@@ -278,7 +279,7 @@ end_extend(const struct neobft *r, uint64_t *end)
 /*
  * The next number that the log lacks, if its sequencer goes on; else all that the new one has. But
  * it forgets old ones while the view begins: the more views have come to nothing, the less is
- * asked for.
+ * asked for. After a long outage, older numbers are only earlier copies of the same retries.
  */
 static uint64_t
 number_choose(const struct neobft *r, const struct source *s, uint64_t end)
@@ -287,6 +288,9 @@ number_choose(const struct neobft *r, const struct source *s, uint64_t end)
 	uint64_t first = s->first > 0 ? s->first - 1 : 0;
 	if (s->last > first && r->backoff.doublings > 0)
 		first = s->last - ((s->last - first) >> (r->backoff.doublings - 1));
+	uint64_t most = (uint64_t)QUEUED_PER_CLIENT * r->me.config.slots_count;
+	if (s->last > first + most)
+		first = s->last - most;
 	if (r->start.rank == 0 || neobft_source(r) != next || s->life != r->start.life)
 		return first;
 	uint64_t number = neobft_number_of(r, end);

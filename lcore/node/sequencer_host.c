@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "engine/api/batch.h"
 #include "lcore/net/buffer.h"
 #include "lcore/net/sockets.h"
 #include "protocols/registry.h"
@@ -69,6 +70,8 @@ plan_fill(struct sequencer_host *q, uint32_t cluster, int protocol)
 	    .sequencer_proof = signs ? PROOF_MERKLE : PROOF_COVERED,
 	    .view_timeout_ns = TICK_TIMEOUT_MS * 1000000ull,
 	};
+	q->plan.protocol.batch_size_max =
+	    BATCH_TIME_SIZE + batch_padded(q->plan.protocol.request_size_max);
 	q->plan.message_size_max = LIMIT_MESSAGE_SIZE;
 	q->plan.paced = true;
 	q->plan.large_count = SEGMENTER_LENT_DEFAULT;

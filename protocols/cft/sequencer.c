@@ -36,7 +36,7 @@ struct sequencer {
 	uint64_t sessions;
 	uint64_t ordered;
 	uint64_t tick_ns;   /* when the next TICK is due */
-	uint64_t resume_ns; /* requests are dropped until then */
+	replica_set leader; /* to which requests are diverted; 0: they are not */
 	uint32_t ticks;	    /* since the last request */
 	uint64_t batches;   /* of more than one */
 	uint64_t clients_apart;
@@ -83,6 +83,10 @@ screen(const void *self, const struct message *m, struct claims *claims)
 	(void)claims;
 	if (h->type == MESSAGE_SESSION || h->type == MESSAGE_TICK)
 		return h->sender < s->config.replicas_count ? VERDICT_STEP : VERDICT_DROP;
+	if (h->type == MESSAGE_ORDERED) {
+		bool fits = m->body_size > 0 && m->body_size <= s->config.batch_size_max;
+		return fits && h->sender < s->config.replicas_count ? VERDICT_STEP : VERDICT_DROP;
+	}
 	if (h->type != MESSAGE_REQUEST || h->size > s->config.request_size_max)
 		return VERDICT_DROP;
 	return VERDICT_STEP;
@@ -208,19 +212,11 @@ session_begin(struct sequencer *s, uint64_t session, uint64_t batch_count_max, s
 		s->open = true;
 		s->session = session;
 		s->number = 0;
-		s->resume_ns = 0;
+		s->leader = 0;
 		s->sessions++;
 		clocks_resume(&s->clocks); /* nobody answers the probes of a past session */
 		outbox_note(out, "numbers the requests of view %lu", session, 0, 0);
 	}
-	stamped(s, MESSAGE_TICK, 0, out);
-}
-
-/* The TICK shows that this sequencer is alive. */
-static void
-session_pause(struct sequencer *s, uint64_t now_ns, uint64_t span_ns, struct outbox *out)
-{
-	s->resume_ns = now_ns + min_u64(span_ns, GAPS_TIMEOUTS_MAX * s->config.view_timeout_ns);
 	stamped(s, MESSAGE_TICK, 0, out);
 }
 
@@ -232,28 +228,66 @@ on_session(struct sequencer *s, const struct event *event, struct outbox *out)
 	memcpy(&wanted, h->digest, sizeof(wanted));
 	if (wanted.apart != 0)
 		set_apart(s, wanted.apart - 1);
-	else if (wanted.pause_ns == 0)
+	else if (wanted.admission == SEQUENCER_UNCHANGED)
 		session_begin(s, h->view, wanted.more + 1, out);
 	else if (s->open && h->view == s->session)
-		session_pause(s, event->now_ns, wanted.pause_ns, out);
+		s->leader = wanted.admission == SEQUENCER_DIVERT ? replica_bit(h->sender) : 0;
 }
 
 /* For a round trip after a step of this host's clock there is no time: clients retransmit. */
+static bool
+time_read(struct sequencer *s, const struct event *event, struct outbox *out)
+{
+	if (s->clocks.settled) {
+		s->wall_us = event->wall_us + s->clocks.correction_us;
+		return true;
+	}
+	s->dropped = true;
+	if (s->open && s->clocks.probe_ns <= event->now_ns)
+		stamped(s, MESSAGE_TICK, 0, out);
+	return false;
+}
+
+static void
+divert(const struct sequencer *s, const struct message *m, struct outbox *out)
+{
+	const struct letter letter = {
+	    .type = MESSAGE_ORDERED,
+	    .proof = PROOF_NONE,
+	    .instance = s->config.instance,
+	    .body_size = batch_padded(m->header->size),
+	    .view = s->session,
+	};
+	const struct sequencer_stamp stamp = {.life = s->life};
+	struct send *send = outbox_send(out, s->leader);
+	struct batch batch = {
+	    .data = outbox_write(out, send, &s->stamp, &letter), .capacity = letter.body_size};
+	batch_append(&batch, m);
+	memcpy(send->header->digest, &stamp, sizeof(stamp));
+}
+
 static void
 on_request(struct sequencer *s, const struct event *event, struct outbox *out)
 {
-	if (event->now_ns < s->resume_ns)
+	const struct message *m = event->message;
+	if (s->leader != 0)
+		divert(s, m, out);
+	else if ((m->header->view & REQUEST_TIMED) == 0 || time_read(s, event, out))
+		order(s, m, out);
+}
+
+/* The leader's batch, of `seq` requests. If they need the time, it has room for that. */
+static void
+on_batch(struct sequencer *s, const struct event *event, struct outbox *out)
+{
+	const struct message *m = event->message;
+	bool timed = batch_time(m->body, m->body_size) != NULL;
+	uint32_t head = timed ? BATCH_TIME_SIZE : 0;
+	if (!s->open || m->header->view != s->session || (timed && !time_read(s, event, out)))
 		return;
-	if ((event->message->header->view & REQUEST_TIMED) != 0) {
-		if (!s->clocks.settled) {
-			s->dropped = true;
-			if (s->open && s->clocks.probe_ns <= event->now_ns)
-				stamped(s, MESSAGE_TICK, 0, out);
-			return;
-		}
-		s->wall_us = event->wall_us + s->clocks.correction_us;
-	}
-	order(s, event->message, out);
+	s->ordered += m->header->seq;
+	s->batches += m->header->seq > 1;
+	memcpy(number(s, m->body_size - head, timed, out), m->body + head, m->body_size - head);
 }
 
 static void
@@ -274,6 +308,8 @@ step(void *self, const struct event *event, struct outbox *out)
 		s->ticks = 0;
 		if (event->message->header->type == MESSAGE_SESSION)
 			on_session(s, event, out);
+		else if (event->message->header->type == MESSAGE_ORDERED)
+			on_batch(s, event, out);
 		else
 			on_request(s, event, out);
 		break;
@@ -291,7 +327,10 @@ step(void *self, const struct event *event, struct outbox *out)
 	case EVENT_REMEMBERED:
 		break;
 	}
-	s->tick_ns = s->open ? event->now_ns + interval_ns(s) : TIME_NEVER;
+	uint64_t tick_ns = s->open ? event->now_ns + interval_ns(s) : TIME_NEVER;
+	/* Followers see nothing of diverted requests, so these do not put off a TICK. */
+	bool unseen = event->type == EVENT_MESSAGE && s->leader != 0;
+	s->tick_ns = unseen ? min_u64(s->tick_ns, tick_ns) : tick_ns;
 }
 
 static uint64_t

@@ -14,6 +14,9 @@
  * that was restarted begins the same session anew, and replicas go by the life that their leader
  * has told them. So it needs no memory.
  *
+ * An overloaded leader has it *divert* requests (sequenced/admission.c). An ORDERED without a
+ * number then takes each request to the leader alone, and another brings a batch back for a number.
+ *
  * A batch is one request, as in a switch; in software it can have several that came in one burst:
  * up to batch_count_max, and no more than a frame holds. What is not authentic to some replica
  * delays all others of its batch. So a replica names its client, whose requests are then
@@ -37,13 +40,19 @@ struct sequencer_stamp {
 };
 static_assert(sizeof(struct sequencer_stamp) == 32, "takes the digest's place");
 
+enum sequencer_admission {
+	SEQUENCER_UNCHANGED,
+	SEQUENCER_DIVERT,
+	SEQUENCER_RESUME,
+};
+
 /* In place of the digest of a SESSION; view: the session. */
 struct sequencer_order {
 	uint64_t life;	/* the sender's: see viewstamped/recover.c */
 	uint64_t more;	/* requests at a number that the replicas take, beside the first */
 	uint64_t apart; /* 1 + a client, whose request was bad in a batch; 0: it is the leader, who
 			   wants this session */
-	uint64_t pause_ns; /* not 0: the leader's log is full, so drop requests for this long */
+	uint64_t admission; /* enum sequencer_admission */
 };
 static_assert(sizeof(struct sequencer_order) == 32, "takes the digest's place");
 

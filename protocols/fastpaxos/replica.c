@@ -145,6 +145,12 @@ size(const struct protocol_config *config)
 	return layout(NULL, config);
 }
 
+static uint64_t
+taken(const struct vr *r)
+{
+	return max_u64(sequenced_taken(r), fastpaxos_of(r)->own_last);
+}
+
 static void
 init(void *self, const struct protocol_config *config)
 {
@@ -165,6 +171,8 @@ init(void *self, const struct protocol_config *config)
 	hooks.resume = resume;
 	vr_init(self, config, &hooks);
 	layout(self, config);
+	sequenced_of(self)->taken = taken;
+	sequenced_of(self)->fits = fastpaxos_fits;
 	view_reset(self);
 }
 

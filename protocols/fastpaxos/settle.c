@@ -205,7 +205,7 @@ loser_propose(struct vr *r, uint64_t seq, struct outbox *out)
 		c->marked--;
 	if (prospect == PROSPECT_VOTED && requests_pending(&r->requests, request->sender) == NULL)
 		return;
-	outbox_relay(out, outbox_send(out, sequenced_sequencer(r)), request);
+	sequenced_resubmit(r, request, out);
 	specpaxos_of(r)->displaced++;
 }
 
@@ -219,7 +219,7 @@ fastpaxos_on_late(struct vr *r, const struct message *m, struct outbox *out)
 	    !RULE(VR_LOSERS_DROPPED))
 		return;
 	if (requests_pending(&r->requests, request.header->sender) != NULL)
-		outbox_relay(out, outbox_send(out, sequenced_sequencer(r)), request.header);
+		sequenced_resubmit(r, request.header, out);
 	else
 		requests_take(&r->requests, &request, vr_orderer(r), out);
 }

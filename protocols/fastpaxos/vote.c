@@ -76,7 +76,7 @@ leader_vote(struct vr *r, const struct message *m, uint64_t seq, struct outbox *
 	 */
 	if (seq > f->stream.base + f->highest)
 		f->stream.base = seq - f->highest;
-	if (!fastpaxos_fits(r, seq + specpaxos_reserved(r, m))) {
+	if (!fastpaxos_fits(r, seq)) {
 		f->stream.base--;
 		sequenced_on_overflow(r, m, out);
 		return;
@@ -91,7 +91,7 @@ static void
 follower_vote(struct vr *r, const struct message *m, uint64_t seq, struct outbox *out)
 {
 	struct fastpaxos *f = fastpaxos_of(r);
-	if (seq > r->log.last && !fastpaxos_fits(r, seq + specpaxos_reserved(r, m))) {
+	if (seq > r->log.last && !fastpaxos_fits(r, seq)) {
 		f->realigns = true;
 		return;
 	}
@@ -117,6 +117,8 @@ fastpaxos_on_stamp(struct vr *r, const struct event *event, struct outbox *out)
 		return;
 	/* Clients ask it next, and only one that has a session passes anything on. */
 	sequenced_of(r)->sequencer = m->header->sender - r->me.config.replicas_count;
+	if (!sequenced_admit(r, event, out))
+		return;
 	uint64_t seq = r->active ? slot_next(r, m) : 0;
 	if (seq != 0 && vr_leads(r))
 		leader_vote(r, m, seq, out);

@@ -48,7 +48,6 @@ struct nopaxos {
 	uint64_t patience_ns; /* the leader: how long others may take to send what is missing */
 	uint64_t gap_ns;      /* the next slot is missing since then; 0: it is not */
 	uint64_t repeat_ns;   /* the least time until an unfinished range is asked for again */
-	uint64_t pause_ns;    /* when the leader next pauses its sequencer; 0: the log has room */
 	struct nopaxos_overflow overflow;
 	bool lags;	      /* since the last no-op, a request has come too late */
 	bool gap_asked;	      /* others have been asked for it */
@@ -74,9 +73,6 @@ const char *nopaxos_type_name(uint8_t type);
 /* ---- numbered.c -------------------------------------------------------------------- */
 
 void nopaxos_on_stamp(struct vr *r, const struct event *event, struct outbox *out);
-/* Flow control: a leader whose log stays full pauses its sequencer. */
-uint64_t nopaxos_pause_ns(const struct vr *r);
-void nopaxos_pause(struct vr *r, struct outbox *out);
 void nopaxos_on_prepare(struct vr *r, const struct message *m, struct outbox *out);
 /* What is staged joins the log, and is executed or acknowledged to clients. */
 void nopaxos_advance(struct vr *r, struct outbox *out);

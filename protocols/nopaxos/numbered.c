@@ -8,8 +8,6 @@
 
 enum {
 	NOOPS_PER_STEP = 64,
-	OVERRUN_TICKS = 4,  /* with a full log, until the leader pauses its sequencer */
-	PAUSE_TICKS = 2,    /* the length of a pause, which is renewed at each tick */
 	PATIENCE_HOLDS = 4, /* the least wait for a missing request, in SEQUENCED_HOLD_PARTs */
 	PATIENCE_PART = 4,  /* the longest, as a part of the view timeout */
 	LAG_TIMEOUTS = 5,   /* configured ones that it may reach as that timeout backs off */
@@ -86,20 +84,9 @@ entry_take(struct vr *r, uint64_t seq, const struct message *m, struct outbox *o
 {
 	memcpy(vr_log_write(r, seq, m->body_size), m->body, m->body_size);
 	vr_remember_entry(r, seq, out);
-}
-
-/*
- * Each number beyond the log becomes a no-op. Where the log drains more slowly than clients retry,
- * no request would ever find room again, unless the sequencer waits for the leader.
- */
-static void
-overrun_follow(struct vr *r)
-{
-	struct nopaxos *n = nopaxos_of(r);
-	if (r->heard <= r->log.last || vr_log_fits(r, r->heard))
-		n->pause_ns = 0;
-	else if (n->pause_ns == 0)
-		n->pause_ns = r->me.now_ns + OVERRUN_TICKS * r->tick_ns;
+	/* It may wait for a no-op's commit, and its retry is not to be relayed meanwhile. */
+	if (sequenced_of(r)->admission.review_ns != 0 && r->active && vr_leads(r))
+		requests_mark(&r->requests, m->body, m->body_size);
 }
 
 static void
@@ -121,31 +108,13 @@ next_has_overflowed(const struct vr *r)
 	return vr_leads(r) && o->view == r->me.view && o->first <= next && next <= o->last;
 }
 
-uint64_t
-nopaxos_pause_ns(const struct vr *r)
-{
-	const struct nopaxos *n = nopaxos_of(r);
-	return n->pause_ns != 0 && r->active && vr_leads(r) ? n->pause_ns : TIME_NEVER;
-}
-
-void
-nopaxos_pause(struct vr *r, struct outbox *out)
-{
-	/* On a link that delivers in bursts, the pause must last until the next. */
-	const struct sequencer_order order = {
-	    .pause_ns = PAUSE_TICKS * r->tick_ns + sequenced_gap_ns(r)};
-	nopaxos_of(r)->pause_ns = r->me.now_ns + r->tick_ns;
-	overrun_follow(r);
-	if (nopaxos_of(r)->pause_ns != 0)
-		sequenced_order(r, sequenced_sequencer(r), order, out);
-}
-
 void
 nopaxos_on_stamp(struct vr *r, const struct event *event, struct outbox *out)
 {
 	const struct message *m = event->message;
 	const struct message_header *h = m->header;
-	if (!sequenced_on_stamp(r, event, out) || !session_holds(r, h) || !sequenced_accept(r, h))
+	if (!sequenced_on_stamp(r, event, out) || !session_holds(r, h) || !sequenced_accept(r, h) ||
+	    !sequenced_admit(r, event, out))
 		return;
 	uint64_t seq = nopaxos_of(r)->base + h->seq;
 	bool news = m->body_size > 0 && (!r->active || seq > r->log.last);
@@ -168,7 +137,9 @@ nopaxos_on_stamp(struct vr *r, const struct event *event, struct outbox *out)
 	}
 	if (r->active)
 		nopaxos_advance(r, out);
-	overrun_follow(r);
+	/* A TICK may tell of it long before the requests come. */
+	if (r->heard > r->log.last && !vr_log_fits(r, r->heard))
+		sequenced_on_overload(r);
 	if (r->active && seq > r->log.last)
 		reorder_on_loss(&r->me);
 }
@@ -249,11 +220,9 @@ noops_write(struct vr *r, struct outbox *out)
 		n->noop_last = seq;
 		n->noops++;
 	}
-	/* Relays may have been given up. Over gaps they are paced, so the oldest then get in. */
-	if (requests_waited_ns(&r->requests) > r->me.config.view_timeout_ns
-						   << BACKOFF_DOUBLINGS_MAX &&
-	    sequenced_gap_ns(r) != 0)
-		pool_requeue(&r->requests.pool);
+	/* Its relay may have been given up, and only an overloaded leader repeats relays. */
+	if (requests_waited_ns(&r->requests) > r->me.config.view_timeout_ns)
+		sequenced_on_overload(r);
 	nopaxos_advance(r, out);
 	nopaxos_remember_noops(r, first, r->log.last, NULL, out);
 	sequenced_sync_send(r, member_others(&r->me), out);

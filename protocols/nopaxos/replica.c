@@ -63,7 +63,6 @@ on_enter(struct vr *r)
 		n->base = r->log.last;
 	n->noop_last = r->log.last + r->ahead; /* some may be staged already */
 	n->replied = r->log.committed;
-	n->pause_ns = 0;
 	n->gap_ns = 0;
 	n->gap_asked = false;
 }
@@ -117,7 +116,6 @@ static const struct vr_hooks hooks = {
 	VR_DEFERRED_TIMERS(ROW) \
 	ROW(sequenced_sync_ns(r, TIME_NEVER), sequenced_sync_send(r, member_others(&r->me), out)) \
 	ROW(nopaxos_gap_ns(r), nopaxos_on_gap(r, out)) \
-	ROW(nopaxos_pause_ns(r), nopaxos_pause(r, out)) \
 	VR_LAST_TIMERS(ROW)
 /* clang-format on */
 
@@ -175,6 +173,7 @@ figures(const void *self, struct figures *list)
 	const struct nopaxos *n = nopaxos_of(self);
 	vr_figures(self, list);
 	figures_add(list, "syncs", &n->sequenced.syncs, true);
+	figures_add(list, "overloads", &n->sequenced.overloads, true);
 	figures_add(list, "gaps", &n->gaps, true);
 	figures_add(list, "no_ops", &n->noops, true);
 	figures_add(list, "rollbacks", &n->sequenced.rollbacks, true);

@@ -169,11 +169,11 @@ specpaxos_on_stamp(struct vr *r, const struct event *event, struct outbox *out)
 	uint64_t seq = r->log.last + 1;
 	/* Clients ask it next, and only one that has a session passes anything on. */
 	sequenced_of(r)->sequencer = m->header->sender - r->me.config.replicas_count;
-	uint64_t end = seq + specpaxos_reserved(r, m);
-	if (!r->active || specpaxos_is_known(r, (const void *)cursor.at) ||
+	if (!sequenced_admit(r, event, out) || !r->active ||
+	    specpaxos_is_known(r, (const void *)cursor.at) ||
 	    (!vr_leads(r) && seq > r->exact + a->tentative_max))
 		return;
-	if (!vr_log_fits(r, end)) {
+	if (!vr_log_fits(r, seq)) {
 		sequenced_on_overflow(r, m, out);
 		return;
 	}

@@ -97,20 +97,6 @@ bool specpaxos_is_known(const struct vr *r, const struct message_header *request
 /* How long the client of this ORDERED has been waiting in the pool. */
 uint64_t specpaxos_waited_ns(const struct vr *r, const struct message *m);
 
-/*
- * The slots that this ORDERED must leave free. Prompt clients can keep the log full, so once a
- * request has outlasted a view, some room is only for those that have waited half as long.
- */
-static inline uint64_t
-specpaxos_reserved(const struct vr *r, const struct message *m)
-{
-	uint64_t longest_ns = requests_waited_ns(&r->requests);
-	if (longest_ns <= r->me.now_ns - r->change_ns ||
-	    specpaxos_waited_ns(r, m) >= longest_ns / 2)
-		return 0;
-	return specpaxos_of(r)->tentative_max / 2;
-}
-
 void specpaxos_on_stamp(struct vr *r, const struct event *event, struct outbox *out);
 /* A REQUEST that has come without a sequencer. At the leader it starts a reconciliation. */
 void specpaxos_on_request(struct vr *r, const struct message *m, struct outbox *out);

@@ -138,6 +138,7 @@ specpaxos_figures(const void *self, struct figures *list)
 	const struct specpaxos *a = specpaxos_of(self);
 	vr_figures(self, list);
 	figures_add(list, "syncs", &a->sequenced.syncs, true);
+	figures_add(list, "overloads", &a->sequenced.overloads, true);
 	figures_add(list, "rollbacks", &a->sequenced.rollbacks, true);
 	figures_add(list, "slots_rearranged", &a->arranged, true);
 	figures_add(list, "requests_displaced", &a->displaced, true);

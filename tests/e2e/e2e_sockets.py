@@ -33,6 +33,19 @@ def mode_serves(folder: Path, name: str) -> None:
         c.sleeps()
 
 
+def overload(folder: Path) -> None:
+    """A sequencer in its own process diverts requests, and numbers what the leader returns."""
+    with Cluster("nopaxos") as c:
+        c.start("s0")
+        for name in "r0", "r1", "r2":
+            c.start(name, "-w", "null", "--checkpoint-interval", "4")
+        until("the replicas", lambda: all("UDP port" in c.log(name) for name in c.processes))
+        words = ["oskr-client", "-m", "nopaxos", "-c", str(c.file), "--slots",
+                 "64", "-t", "64", "-d", "2"]
+        until("answers", lambda: re.search(r"\(\d{4,} operations", c.run(*words)))
+    assert re.search(r"overloads\s+[1-9]", "".join(map(c.log, ["r0", "r1", "r2"])))
+
+
 def lcores(folder: Path) -> None:
     """Durable replicas with pillars, further queues and helpers."""
     lines = ["f 1", "instances 2"] + [f"replica {place}" for place in addresses(4)]
@@ -218,5 +231,5 @@ if __name__ == "__main__":
         os.execvp("unshare", [*unshare, sys.executable, "-B", *sys.argv])
     if ISOLATED:
         isolate()
-    stories.main([lcores, nat, routed, dead_host, second_address, gateway],
+    stories.main([overload, lcores, nat, routed, dead_host, second_address, gateway],
                  each_mode=[mode_serves])

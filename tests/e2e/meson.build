@@ -71,7 +71,7 @@ scripts = {
   'scripts': [['cases_match_redis'], []],
   'receipts': [[], ['every_departure,tls']],
   'sentinel': [['discovery'], ['outage', 'redelivery']],
-  'sockets': [['mode_serves,nopaxos'], []],
+  'sockets': [['mode_serves,nopaxos'], ['overload']],
   'space': [[], ['full_disk']],
   'terms': [[], []],
   'testbed': [[], ['cores_alone_scale_a_replica', 'the_commit_precedes_the_reply',

@@ -5,9 +5,10 @@
 The fields of a case in cases.toml:
 
     file, fixed  the expression that fixes the fault
-    faulty       what replaces it when a program of this directory runs with OSKR_UNFIXED=CASE
+    faulty       what replaces it when a program of this directory runs with OSKR_UNFIXED=" CASE "
     failure      part of the message with which the run must then fail
     views        instead: only then does it reach this view, as when bft/churn.h rescues it
+    seconds      instead: only then does it take so much simulated time
     also         other cases, separated by spaces, whose fixes would hide the fault and are
                  undone too
     run, seed    the simulator's options
@@ -30,7 +31,7 @@ CASES = tomllib.loads(Path(__file__).with_name("cases.toml").read_text(encoding=
 ROOT = Path(__file__).resolve().parents[2]
 PRELUDE = """#include <stdlib.h>
 #include <string.h>
-#define UNFIXED(name) (getenv("OSKR_UNFIXED") && strcmp(getenv("OSKR_UNFIXED"), name) == 0)
+#define UNFIXED(name) (getenv("OSKR_UNFIXED") && strstr(getenv("OSKR_UNFIXED"), " " name " "))
 #line 1
 """
 
@@ -39,10 +40,8 @@ def rewrite(file):
     text = (ROOT / file).read_text(encoding="utf-8")
     for name, case in CASES.items():
         if case["file"] == file:
-            undone = " || ".join(f'UNFIXED("{other}")' for other in CASES
-                                 if name in (other, *CASES[other].get("also", "").split()))
             text = text.replace(case["fixed"],
-                                f'({undone} ? ({case["faulty"]}) : ({case["fixed"]}))')
+                                f'(UNFIXED("{name}") ? ({case["faulty"]}) : ({case["fixed"]}))')
     print(PRELUDE + text)
 
 
@@ -57,15 +56,17 @@ def run(folder, name, seed, unfixed):
         command += ["--replay", "/dev/stdin", "--no-shrink"]
     elif "run" in case:
         command += [*case["run"].split(), "--seed", str(seed), "--no-shrink"]
+    undone = f" {name} {case.get('also', '')} " if unfixed else ""
     return subprocess.run(
         command, input=script, text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
-        env={**os.environ, "OSKR_STORY": name, "OSKR_UNFIXED": name if unfixed else ""},
-        check=False)
+        env={**os.environ, "OSKR_STORY": name, "OSKR_UNFIXED": undone}, check=False)
 
 
 def shows_fault(case, done):
     if "views" in case:
         return int(re.search(r" view (\d+) faults ", done.stdout)[1]) >= case["views"]
+    if "seconds" in case:
+        return float(re.search(r" virtual (\S+) s", done.stdout)[1]) >= case["seconds"]
     return done.returncode != 0 and case["failure"] in done.stdout
 
 

@@ -264,6 +264,55 @@ static const struct scenario nopaxos_fetches_what_overflowed_scenario = {
     .rules = {{.type = VR_FETCH, .from = R(0), .like = overflow_fetch_judge, .optional = true}},
 };
 
+static bool
+lost_relay_judge(struct sim *sim, const struct message_header *header, uint16_t to)
+{
+	(void)header;
+	(void)to;
+	sim_fail(sim, "speed: a lost relay costs a view");
+	return true;
+}
+
+static const struct scenario sequenced_relays_unrepeated_scenario = {
+    .id = "lost relay",
+    .story = "a relay of an overloaded leader is lost, and all retries are diverted",
+    .mode = "specpaxos",
+    .clients = 32,
+    .operations = 2000,
+    .settings = {.checkpoint_interval = 4},
+    .rules =
+	{
+	    {.type = MESSAGE_ORDERED, .from = R(0), .times = 1, .act = SCENARIO_DROP},
+	    {.type = VR_START_VIEW_CHANGE, .like = lost_relay_judge, .optional = true},
+	},
+};
+
+/* A slot takes two round trips of 2 ms. So 500 take 250 ms with eight, and 400 ms with five. */
+static const struct scenario sequenced_lost_relays_count_scenario = {
+    .id = "lost relays",
+    .story = "three relays are lost, and the leader goes on to use all eight slots of its log",
+    .mode = "nopaxos",
+    .clients = 32,
+    .operations = 1000,
+    .horizon_ns = 330 * MS,
+    .fifo = true,
+    .planned = &(const struct fault){.kind = FAULT_SLOW,
+	.from = ~(replica_set)0,
+	.to = ~(replica_set)0,
+	.amount = MS,
+	.end_ns = 330 * MS},
+    .planned_count = 1,
+    .settings = {.checkpoint_interval = 4},
+    .rules =
+	{
+	    {.type = MESSAGE_ORDERED, .from = R(0), .nth = 40, .times = 3, .act = SCENARIO_DROP},
+	    {.type = MESSAGE_ORDERED, .to = R(0), .seq = SCENARIO_IS(500)},
+
+	},
+};
+
+TELL(sequenced_lost_relays_count)
+TELL(sequenced_relays_unrepeated)
 TELL(nopaxos_fetches_what_overflowed)
 TELL(sequenced_overflow_awaits_a_retry)
 TELL(vr_stale_complaint)
@@ -274,6 +323,8 @@ TELL(neobft_retries_reach_each_sequencer)
 
 static const struct unit_story stories[] = {
     STORY(sequenced_overflow_awaits_a_retry),
+    STORY(sequenced_lost_relays_count),
+    STORY(sequenced_relays_unrepeated),
     STORY(nopaxos_fetches_what_overflowed),
     STORY(vr_stale_complaint),
     STORY(pbft_fetch_from_equivocator),

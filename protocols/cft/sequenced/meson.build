@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 protocols_sources += files(
+  'admission.c',
   'bundle.c',
   'session.c',
   'speculate.c',

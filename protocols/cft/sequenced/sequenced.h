@@ -2,9 +2,9 @@
 /*
  * What NOPaxos, Speculative Paxos and Fast Paxos add to cft/viewstamped/ alike. A sequencer
  * (cft/sequencer.h) passes requests to all replicas, in one session per view (session.c). The
- * leader confirms its log now and then by a SYNC (sync.c). Replicas may execute ahead of the
- * commit-number, several slots at once (bundle.c), and may have to undo that (speculate.c). Owned
- * by one machine.
+ * leader queues what the log has no room for (admission.c), and confirms its log now and then by a
+ * SYNC (sync.c). Replicas may execute ahead of the commit-number, several slots at once (bundle.c),
+ * and may have to undo that (speculate.c). Owned by one machine.
  */
 #ifndef OSKR_PROTOCOLS_SEQUENCED_H
 #define OSKR_PROTOCOLS_SEQUENCED_H
@@ -37,10 +37,34 @@ struct sequenced_checkpoint {
 	uint8_t state32[32];
 };
 
+struct sent_relay {
+	uint64_t ordinal;
+	uint64_t sent_ns;
+};
+
+/* The leader's, in its present view. */
+struct admission {
+	uint64_t relayed_ns; /* when the last relay was sent; 0: none was */
+	uint64_t returned;  /* the latest relay that has come back; earlier ones are back or lost */
+	uint64_t trip_ns;   /* the longest that relays have lately taken to come back */
+	uint64_t begun_ns;  /* of the last overload */
+	uint64_t ended_ns;  /* its last review */
+	uint32_t reviews;   /* that it has had */
+	uint32_t relapses;  /* overloads in a row that began right after the one before */
+	uint64_t review_ns; /* when the overload is next reviewed; 0: there is none */
+	uint64_t tell_ns;   /* sequencers are not told again before this */
+	replica_set untold; /* sequencers that may not know whether to divert */
+	replica_set diverters; /* those that have diverted a request */
+	bool crowded;	       /* a request has found no slot since the last review */
+};
+
 /* The first member of the protocol's state at vr_extension(). */
 struct sequenced {
 	/* May this slot be executed, though it is not committed? */
 	bool (*speculates)(const struct vr *r, const struct delivery *d);
+	/* The last slot that the leader cannot give to a request any more. */
+	uint64_t (*taken)(const struct vr *r);
+	bool (*fits)(const struct vr *r, uint64_t seq);
 	uint64_t life;	       /* of this view's sequencer; 0: not known yet */
 	uint64_t sequencer;    /* its index */
 	uint64_t sequencer_ns; /* when it last showed that it hears others */
@@ -48,13 +72,11 @@ struct sequenced {
 	bool announced;	       /* the leader has told its followers of `life` */
 	uint64_t synced;       /* the end of the log in the leader's last SYNC */
 	uint64_t synced_ns;
-	uint64_t begun_ns;   /* when this replica entered its view; 0: it is still in the first */
-	uint64_t detour_ns;  /* when a request last came that was not sent to a sequencer */
-	uint64_t relayed;    /* the slot that the last relay may get */
-	uint64_t relayed_ns; /* until then it may be under way */
-	uint64_t repeat_ns;  /* when the relays are repeated; 0: the log has not overflowed */
-	uint64_t sharing_ns; /* when the relays for slot `relayed` were sent */
-	uint32_t sharing;    /* how many they are */
+	uint64_t begun_ns;  /* when this replica entered its view; 0: it is still in the first */
+	uint64_t detour_ns; /* when a request last came that was not sent to a sequencer */
+	struct admission admission;
+	uint64_t relays;	     /* sent so far */
+	struct sent_relay *relay_of; /* by client: the last that began with its request */
 	uint32_t checkpoints_count;
 	struct sequenced_checkpoint checkpoints[SEQUENCED_CHECKPOINTS_MAX];
 	uint8_t *bundles;
@@ -63,12 +85,19 @@ struct sequenced {
 	uint64_t results; /* reported so far of the bundle that is being executed */
 	uint64_t rollbacks;
 	uint64_t syncs;
+	uint64_t overloads;
 };
 
 static inline struct sequenced *
 sequenced_of(const struct vr *r)
 {
 	return vr_extension(r);
+}
+
+static inline uint64_t
+sequenced_taken(const struct vr *r)
+{
+	return max_u64(r->heard, r->log.last);
 }
 
 /* See vr_layout(). */
@@ -78,8 +107,13 @@ sequenced_layout(struct vr *r, const struct protocol_config *c, size_t extension
 	check(r == NULL || (c->instances_count == 1 && c->sequencers_count >= 1));
 	check(r == NULL || c->replicas_count + c->sequencers_count <= BFT_REPLICAS_MAX);
 	struct arena a = vr_layout(r, c, extension_size);
+	if (r != NULL) {
+		sequenced_of(r)->taken = sequenced_taken;
+		sequenced_of(r)->fits = vr_log_fits;
+	}
 	ARENA_BYTES(
 	    &a, sequenced_of(r)->bundles, (size_t)SEQUENCED_BUNDLES_MAX * SEQUENCED_BUNDLE_SIZE);
+	ARENA_BYTES(&a, sequenced_of(r)->relay_of, c->slots_count * sizeof(struct sent_relay));
 	return a;
 }
 
@@ -94,18 +128,6 @@ void sequenced_order(
     const struct vr *r, replica_set to, struct sequencer_order order, struct outbox *out);
 /* A REQUEST that has come without a sequencer. */
 void sequenced_on_request(struct vr *r, const struct message *m, struct outbox *out);
-/*
- * When the leader sends the oldest request that waits to the sequencer: at once if that of an
- * earlier view may have had it, and soon if it has not come back. Clients ask again, too, but they
- * wait ever longer.
- */
-uint64_t sequenced_relay_ns(const struct vr *r);
-void sequenced_relay(struct vr *r, struct outbox *out);
-/* An authentic ORDERED has found no room in the log. The leader queues its requests. */
-void sequenced_on_overflow(struct vr *r, const struct message *m, struct outbox *out);
-/* It may have been a relay. So soon after, all that the log lacks is due for a relay again. */
-uint64_t sequenced_repeat_ns(const struct vr *r);
-void sequenced_repeat(struct vr *r);
 /* For the hooks of these names. */
 bool sequenced_may_begin(struct vr *r, struct outbox *out);
 void sequenced_on_leave(struct vr *r);
@@ -142,6 +164,30 @@ sequenced_all_hold(const struct event *event)
 	}
 	return true;
 }
+
+/* ---- admission.c ------------------------------------------------------------------- */
+
+/*
+ * When the leader sends the oldest request that waits to the sequencer: at once if that of an
+ * earlier view may have had it, and soon if it has not come back. Clients ask again, too, but they
+ * wait ever longer.
+ */
+uint64_t sequenced_relay_ns(const struct vr *r);
+void sequenced_relay(struct vr *r, struct outbox *out);
+/* The leader's: this request has lost its slot, and needs another number. */
+void sequenced_resubmit(struct vr *r, const struct message_header *request, struct outbox *out);
+/* Requests find no slots: the sequencer is to divert them to the leader. Followers ignore this. */
+void sequenced_on_overload(struct vr *r);
+/* An authentic ORDERED has found no room in the log. The leader queues its requests. */
+void sequenced_on_overflow(struct vr *r, const struct message *m, struct outbox *out);
+/* Sees each accepted stamp. False: it has no number, and its request is queued instead. */
+bool sequenced_admit(struct vr *r, const struct event *event, struct outbox *out);
+/* Tells sequencers whether to divert. */
+uint64_t sequenced_tell_ns(const struct vr *r);
+void sequenced_tell(struct vr *r, struct outbox *out);
+/* During an overload: repeats lost relays, and ends it once all requests find slots. */
+uint64_t sequenced_review_ns(const struct vr *r);
+void sequenced_review(struct vr *r);
 
 /* ---- sync.c ------------------------------------------------------------------------ */
 
@@ -269,7 +315,8 @@ sequenced_reply(
 /* The beginning of a table. */
 #define SEQUENCED_TIMERS(ROW) \
 	ROW(vitals_deadline(&r->vitals), vitals_ask(&r->vitals, out)) \
-	ROW(sequenced_repeat_ns(r), sequenced_repeat(r)) \
+	ROW(sequenced_review_ns(r), sequenced_review(r)) \
+	ROW(sequenced_tell_ns(r), sequenced_tell(r, out)) \
 	ROW(sequenced_relay_ns(r), sequenced_relay(r, out)) \
 	ROW(WHEN(sequenced_is_due(r)), r->hooks.deliver(r, out))
 

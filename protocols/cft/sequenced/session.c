@@ -2,11 +2,6 @@
 /* A replica's dealings with its sequencer. See sequenced.h. One core. */
 #include "protocols/cft/sequenced/sequenced.h"
 
-enum {
-	RELAY_TICKS = 2, /* until the leader relays a request that has not come back */
-	REPEAT_PART = 4, /* of the view timeout: between repeated relays, beside a round trip */
-};
-
 /* ---- stamps ------------------------------------------------------------------------ */
 
 /* Each replica judges requests by its own MAC; one that is bad here counts as lost. */
@@ -136,7 +131,7 @@ sequenced_on_enter(struct vr *r)
 	s->synced = r->log.last;
 	s->synced_ns = r->me.now_ns;
 	s->announced = true;
-	s->repeat_ns = 0;
+	s->admission = (struct admission){.returned = s->relays};
 	s->begun_ns = r->me.now_ns;
 	s->sequencer_ns = r->me.now_ns;
 }
@@ -156,117 +151,4 @@ sequenced_on_request(struct vr *r, const struct message *m, struct outbox *out)
 		sequenced_of(r)->detour_ns = r->me.now_ns;
 	r->request_ns = r->me.now_ns;
 	requests_take(&r->requests, m, vr_orderer(r), out);
-}
-
-/*
- * A sequencer puts the requests of one burst in one slot, up to batch_count_max. They may be too
- * large for that, or arrive one by one, so this is not relied on after an overflow.
- */
-static bool
-relay_shares_slot(const struct vr *r)
-{
-	const struct sequenced *s = sequenced_of(r);
-	return s->repeat_ns == 0 && s->sharing_ns == r->me.now_ns &&
-	       s->sharing < r->me.config.batch_count_max;
-}
-
-uint64_t
-sequenced_relay_ns(const struct vr *r)
-{
-	if (r->requests.pool.unordered == 0 || !r->active || !vr_leads(r) || r->apply.moving ||
-	    sequenced_of(r)->life == 0)
-		return TIME_NEVER;
-	/* What comes back to a full log is lost. In NOPaxos it would fill the next view's, too. */
-	if (!vr_log_fits(r, max_u64(r->heard, r->log.last) + 1))
-		return TIME_NEVER;
-	const struct sequenced *s = sequenced_of(r);
-	if (r->me.now_ns < s->relayed_ns && s->relayed > r->log.last &&
-	    !vr_log_fits(r, s->relayed + 1) && !relay_shares_slot(r))
-		return s->relayed_ns;
-	uint64_t oldest_ns = requests_oldest_ns(&r->requests);
-	if (oldest_ns <= sequenced_of(r)->begun_ns || oldest_ns <= sequenced_of(r)->detour_ns ||
-	    oldest_ns == TIME_NEVER)
-		return oldest_ns;
-	return oldest_ns + RELAY_TICKS * r->tick_ns;
-}
-
-/* How long a relay may take to come back. The round trip need not have been configured. */
-static uint64_t
-relay_trip_ns(const struct vr *r)
-{
-	return r->tick_ns + max_u64(r->me.config.round_trip_ns, 2 * vitals_latency_ns(&r->vitals));
-}
-
-void
-sequenced_relay(struct vr *r, struct outbox *out)
-{
-	struct pool *pool = &r->requests.pool;
-	uint32_t at = pool_next(pool);
-	struct sequenced *s = sequenced_of(r);
-	check(at != 0);
-	struct send *send = outbox_send(out, sequenced_sequencer(r));
-	outbox_relay(out, send, pool_request(pool, at - 1));
-	pool_order(pool, at - 1);
-	if (relay_shares_slot(r)) {
-		s->sharing++;
-		return;
-	}
-	uint64_t last = max_u64(r->heard, r->log.last);
-	s->sharing = 1;
-	s->sharing_ns = r->me.now_ns;
-	s->relayed = max_u64(last, r->me.now_ns < s->relayed_ns ? s->relayed : 0) + 1;
-	s->relayed_ns = r->me.now_ns + max_u64(2 * sequenced_gap_ns(r), relay_trip_ns(r));
-}
-
-/* Only new requests are kept: the others would need answers, for which this step has no room. */
-static void
-batch_keep(struct vr *r, const struct message *m, struct outbox *out)
-{
-	struct batch_cursor cursor = batch_cursor(m->body, m->body_size);
-	struct message request;
-	while (batch_next(&cursor, &r->me.scope, &request)) {
-		const struct message_header *h = request.header;
-		const struct client_state *c = requests_client(&r->requests, h->sender);
-		if (c->cell == 0 && h->seq > c->executed && (h->view & BFT_WHOLE) == 0 &&
-		    requests_is_settled(&r->requests, c))
-			requests_take(&r->requests, &request, vr_orderer(r), out);
-	}
-}
-
-static void
-repeat_arm(struct vr *r)
-{
-	struct sequenced *s = sequenced_of(r);
-	if (s->repeat_ns == 0)
-		s->repeat_ns =
-		    r->me.now_ns + r->me.config.view_timeout_ns / REPEAT_PART + relay_trip_ns(r);
-}
-
-void
-sequenced_on_overflow(struct vr *r, const struct message *m, struct outbox *out)
-{
-	if (!r->active || !vr_leads(r))
-		return;
-	batch_keep(r, m, out);
-	repeat_arm(r);
-}
-
-uint64_t
-sequenced_repeat_ns(const struct vr *r)
-{
-	const struct sequenced *s = sequenced_of(r);
-	return s->repeat_ns != 0 && r->active && vr_leads(r) ? s->repeat_ns : TIME_NEVER;
-}
-
-void
-sequenced_repeat(struct vr *r)
-{
-	bool backlog = r->requests.pool.unordered > 0 || r->heard > r->log.last;
-	/* A deaf leader's backlog never shrinks, and its relays would fill later views' logs. */
-	bool hears = r->me.now_ns - r->stamp_ns <= r->me.config.view_timeout_ns;
-	sequenced_of(r)->repeat_ns = 0;
-	apply_requeue(&r->apply, &r->log, &r->requests);
-	/* A paused sequencer drops relays, and then no overflow tells of them. */
-	if (backlog && hears)
-		repeat_arm(r);
 }

@@ -54,30 +54,74 @@ expect(uint8_t type, uint64_t view, uint64_t number)
 }
 
 static void
-pause_ask(uint64_t view)
+admission_ask(uint64_t view, enum sequencer_admission admission)
 {
 	struct message_header *h = incoming(replica, MESSAGE_SESSION, PROOF_NONE, 0);
 	h->sender = 1;
 	h->view = view;
-	memcpy(h->digest, &(struct sequencer_order){.pause_ns = UINT64_MAX}, 32);
+	memcpy(h->digest, &(struct sequencer_order){.admission = admission}, 32);
+	arrive(replica, 1000);
+	expect_nothing(replica);
+}
+
+static void
+batch_return(uint64_t view, const uint8_t *batch, uint32_t size)
+{
+	struct message_header *h = incoming(replica, MESSAGE_ORDERED, PROOF_NONE, size);
+	h->sender = 1;
+	h->view = view;
+	memcpy(h + 1, batch, size);
 	arrive(replica, 1000);
 }
 
 static void
-pause_takes_no_numbers(void)
+diverted_requests_take_no_numbers(void)
+{
+	struct protocol_config config = three();
+	config.batch_size_max = 1024;
+	rig_open(replica, &sequencer_machine, &config);
+	session(4);
+	admission_ask(3, SEQUENCER_DIVERT);
+	request(SLOT, 1, 8);
+	expect(MESSAGE_ORDERED, 4, 1);
+	admission_ask(4, SEQUENCER_DIVERT);
+	session(4);
+	request(SLOT, 2, 8);
+	CU_ASSERT_EQUAL_FATAL(replica->out.sends_count, 1);
+	CU_ASSERT_EQUAL(replica->out.sends[0].to, replica_bit(1));
+	const struct message_header *h = replica->out.sends[0].header;
+	CU_ASSERT_EQUAL(h->seq, 0);
+	uint8_t batch[1024];
+	uint32_t size = h->size - (uint32_t)sizeof(*h);
+	memcpy(batch, h + 1, size);
+	batch_return(3, batch, size);
+	expect_nothing(replica);
+	batch_return(4, batch, size);
+	expect(MESSAGE_ORDERED, 4, 2);
+	CU_ASSERT_EQUAL(memcmp(sent() + 1, batch, size), 0);
+	admission_ask(4, SEQUENCER_RESUME);
+	request(SLOT, 3, 8);
+	expect(MESSAGE_ORDERED, 4, 3);
+	/* The next leader has not asked for it. */
+	admission_ask(4, SEQUENCER_DIVERT);
+	session(5);
+	request(SLOT, 4, 8);
+	expect(MESSAGE_ORDERED, 5, 1);
+	rig_close(replica);
+}
+
+/* Followers would take the sequencer for dead. */
+static void
+diverted_requests_put_off_no_tick(void)
 {
 	struct protocol_config config = three();
 	rig_open(replica, &sequencer_machine, &config);
 	session(4);
-	pause_ask(3);
+	admission_ask(4, SEQUENCER_DIVERT);
+	uint64_t tick_ns = sequencer_machine.deadline(replica->self);
 	request(SLOT, 1, 8);
-	expect(MESSAGE_ORDERED, 4, 1);
-	pause_ask(4);
-	expect(MESSAGE_TICK, 4, 1);
-	request(SLOT, 2, 8);
-	expect_nothing(replica);
-	arrive(replica, 1000 + 10 * config.view_timeout_ns);
-	expect(MESSAGE_ORDERED, 4, 2);
+	arrive(replica, tick_ns - 1);
+	CU_ASSERT_EQUAL(sequencer_machine.deadline(replica->self), tick_ns);
 	rig_close(replica);
 }
 
@@ -367,7 +411,8 @@ replies_match_by_slot(void)
 
 static const struct unit_story stories[] = {
     {"numbers have no holes", numbers_have_no_holes},
-    {"a pause takes no numbers, and ends by itself", pause_takes_no_numbers},
+    {"diverted requests take no numbers", diverted_requests_take_no_numbers},
+    {"diverted requests put off no TICK", diverted_requests_put_off_no_tick},
     {"a request becomes a batch", a_request_becomes_a_batch},
     {"silence is told", silence_is_told},
     {"a burst gets one number", a_burst_gets_one_number},

@@ -2,6 +2,7 @@
 mode_settings += {'nopaxos': {'unawaited': 'agreement'}}
 protocol_scenarios += {
   'scenarios_nopaxos': files('unit_scenarios_nopaxos.c'),
+  'scenarios_overload': files('unit_scenarios_overload.c'),
 }
 protocol_mutants += {
   'mutants_nopaxos': files('unit_mutants_nopaxos.c'),

@@ -43,7 +43,7 @@ struct retry {
 struct slot {
 	struct retry retried; /* the last retry; a first one may set it back */
 	struct retry newest;
-	uint64_t number; /* the last that a request got, or one less */
+	uint64_t number; /* that `newest` got, or one less */
 };
 
 struct sequencer {
@@ -421,6 +421,7 @@ request_admit(struct sequencer *s, const struct message_header *h, uint64_t now_
 	if (!retry_is_newer(&retry, &slot->newest))
 		return repeat_admit(s, now_ns);
 	slot->newest = retry;
+	slot->number = s->number + 1;
 	return true;
 }
 
@@ -456,7 +457,6 @@ on_message(struct sequencer *s, const struct event *event, struct outbox *out)
 			return;
 		if (s->paused || !request_admit(s, h, event->now_ns))
 			return;
-		s->slots[h->sender].number = s->number + 1;
 		order(s, event->message, out);
 		s->ticks = 0;
 		if (s->pulses != 0) /* the first TICK announces this life */

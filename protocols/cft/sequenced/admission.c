@@ -14,6 +14,8 @@ enum {
 	RELAY_TICKS = 2, /* until the leader relays a request that has not come back */
 	PERIOD_PART = 4, /* of the view timeout: between reviews of an overload, beside a trip */
 	TRIP_DECAY = 8,
+	HOLD_COMMITS = 4, /* see under_way_ns() */
+	SPREADS_MAX = 16,
 	RELAPSES_MAX = 5, /* each doubles the reviews until direct numbering is tried again */
 };
 
@@ -42,12 +44,20 @@ period_ns(const struct vr *r)
 	return r->me.config.view_timeout_ns / PERIOD_PART + trip_ns(r);
 }
 
-/* Until then, relays that have not come back count against the free slots. */
+/*
+ * Until then, relays that have not come back count against the free slots. If the sequencer is far,
+ * that is less than their trip: later ones need only arrive after these have been committed.
+ */
 static uint64_t
 under_way_ns(const struct vr *r)
 {
-	uint64_t sent_ns = sequenced_of(r)->admission.relayed_ns;
-	return sent_ns == 0 ? 0 : sent_ns + max_u64(2 * sequenced_gap_ns(r), trip_ns(r));
+	const struct admission *a = &sequenced_of(r)->admission;
+	if (a->relayed_ns == 0)
+		return 0;
+	uint64_t hold_ns = trip_ns(r);
+	if (a->commit_ns != 0)
+		hold_ns = min_u64(hold_ns, HOLD_COMMITS * a->commit_ns << a->spreads);
+	return a->relayed_ns + max_u64(2 * sequenced_gap_ns(r), hold_ns);
 }
 
 static bool
@@ -71,6 +81,8 @@ sequenced_on_overload(struct vr *r)
 	bool relapse = a->ended_ns != 0 && r->me.now_ns - a->ended_ns < 2 * period_ns(r);
 	a->relapses = relapse ? min_u32(a->relapses + 1, RELAPSES_MAX) : 0;
 	a->reviews = 0;
+	a->spreads = relapse ? a->spreads : 0;
+	a->spread_ns = r->me.now_ns;
 	a->begun_ns = r->me.now_ns;
 	a->untold |= sequenced_sequencer(r);
 	sequenced_of(r)->overloads++;
@@ -94,12 +106,19 @@ batch_keep(struct vr *r, const struct message *m, struct outbox *out)
 void
 sequenced_on_overflow(struct vr *r, const struct message *m, struct outbox *out)
 {
+	struct sequenced *s = sequenced_of(r);
+	struct admission *a = &s->admission;
 	if (!is_leader(r))
 		return;
 	batch_keep(r, m, out);
-	sequenced_of(r)->detour_ns = max_u64(sequenced_of(r)->detour_ns, r->me.now_ns);
+	s->detour_ns = max_u64(s->detour_ns, r->me.now_ns);
 	sequenced_on_overload(r);
-	sequenced_of(r)->admission.untold |= replica_bit(m->header->sender);
+	a->untold |= replica_bit(m->header->sender);
+	/* By now only relays get numbers, so jitter has bunched them up. */
+	if (r->me.now_ns - a->spread_ns > trip_ns(r)) {
+		a->spreads = min_u32(a->spreads + 1, SPREADS_MAX);
+		a->spread_ns = r->me.now_ns;
+	}
 }
 
 static void
@@ -133,6 +152,10 @@ return_note(struct vr *r, const struct message_header *first)
 		    max_u64(r->me.now_ns - relay->sent_ns, a->trip_ns - a->trip_ns / TRIP_DECAY);
 	a->returned = max_u64(a->returned, relay->ordinal);
 	relay->sent_ns = 0;
+	if (a->timed_slot == 0) {
+		a->timed_slot = sequenced_of(r)->taken(r) + 1;
+		a->timed_ns = r->me.now_ns;
+	}
 	if (a->review_ns == 0 && r->me.now_ns >= under_way_ns(r))
 		a->returned = sequenced_of(r)->relays;
 }
@@ -207,6 +230,15 @@ sequenced_review(struct vr *r)
 	a->review_ns = lasts ? r->me.now_ns + period_ns(r) : 0;
 	a->ended_ns = r->me.now_ns;
 	a->untold |= sequenced_sequencer(r);
+}
+
+void
+sequenced_commit_note(struct vr *r)
+{
+	struct admission *a = &sequenced_of(r)->admission;
+	uint64_t taken_ns = min_u64(r->me.now_ns - a->timed_ns + 1, r->me.config.view_timeout_ns);
+	a->commit_ns = max_u64(taken_ns, a->commit_ns / 2);
+	a->timed_slot = 0;
 }
 
 /* ---- relays ------------------------------------------------------------------------ */

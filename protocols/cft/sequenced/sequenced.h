@@ -44,18 +44,26 @@ struct sent_relay {
 
 /* The leader's, in its present view. */
 struct admission {
-	uint64_t relayed_ns; /* when the last relay was sent; 0: none was */
-	uint64_t returned;  /* the latest relay that has come back; earlier ones are back or lost */
-	uint64_t trip_ns;   /* the longest that relays have lately taken to come back */
-	uint64_t begun_ns;  /* of the last overload */
+	/* Its relays: */
+	uint64_t relayed_ns; /* when the last was sent; 0: none was */
+	uint64_t returned;   /* the latest that has come back; earlier ones are back or lost */
+	uint64_t trip_ns;    /* the longest that they have lately taken to come back */
+	uint64_t commit_ns;  /* and from then until their slots were free again; 0: unknown */
+	uint64_t timed_slot; /* the next sample of that; 0: none is under way */
+	uint64_t timed_ns;
+	uint32_t spreads; /* doublings of their spacing, because they have overflowed the log */
+	uint64_t spread_ns;
+	bool crowded; /* one has found no slot since the last review */
+	/* The present or last overload: */
+	uint64_t begun_ns;
 	uint64_t ended_ns;  /* its last review */
-	uint32_t reviews;   /* that it has had */
-	uint32_t relapses;  /* overloads in a row that began right after the one before */
-	uint64_t review_ns; /* when the overload is next reviewed; 0: there is none */
-	uint64_t tell_ns;   /* sequencers are not told again before this */
-	replica_set untold; /* sequencers that may not know whether to divert */
+	uint64_t review_ns; /* its next; 0: it is over */
+	uint32_t reviews;
+	uint32_t relapses; /* overloads in a row that began right after the one before */
+	/* Sequencers: */
+	replica_set untold;    /* those that may not know whether to divert */
 	replica_set diverters; /* those that have diverted a request */
-	bool crowded;	       /* a request has found no slot since the last review */
+	uint64_t tell_ns;      /* none is told again before this */
 };
 
 /* The first member of the protocol's state at vr_extension(). */
@@ -188,6 +196,15 @@ void sequenced_tell(struct vr *r, struct outbox *out);
 /* During an overload: repeats lost relays, and ends it once all requests find slots. */
 uint64_t sequenced_review_ns(const struct vr *r);
 void sequenced_review(struct vr *r);
+/* Measures how long a relay occupies its slot. */
+void sequenced_commit_note(struct vr *r);
+
+static inline bool
+sequenced_commit_is_seen(const struct vr *r)
+{
+	uint64_t slot = sequenced_of(r)->admission.timed_slot;
+	return slot != 0 && slot <= min_u64(r->log.committed, r->apply.executed);
+}
 
 /* ---- sync.c ------------------------------------------------------------------------ */
 
@@ -316,6 +333,7 @@ sequenced_reply(
 #define SEQUENCED_TIMERS(ROW) \
 	ROW(vitals_deadline(&r->vitals), vitals_ask(&r->vitals, out)) \
 	ROW(sequenced_review_ns(r), sequenced_review(r)) \
+	ROW(WHEN(sequenced_commit_is_seen(r)), sequenced_commit_note(r)) \
 	ROW(sequenced_tell_ns(r), sequenced_tell(r, out)) \
 	ROW(sequenced_relay_ns(r), sequenced_relay(r, out)) \
 	ROW(WHEN(sequenced_is_due(r)), r->hooks.deliver(r, out))

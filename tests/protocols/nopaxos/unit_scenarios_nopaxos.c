@@ -166,6 +166,35 @@ static const struct scenario old_session_scenario = {
     .rules = {{.type = MESSAGE_SESSION, VIEW(0), .like = becomes_old_session, .times = 1}},
 };
 
+static bool
+is_probe(struct sim *sim, const struct message_header *h, uint16_t to)
+{
+	struct sequencer_order order;
+	memcpy(&order, h->digest, sizeof(order));
+	(void)to;
+	return replica(sim, h->sender)->active &&
+	       sequenced_of(replica(sim, h->sender))->life != 0 &&
+	       order.admission == SEQUENCER_UNCHANGED;
+}
+
+/* Otherwise it would pass for deaf, and each view would be cut short. */
+static const struct scenario idle_sequencer_scenario = {
+    .id = "N22",
+    .story = "nothing commits and no client reaches the sequencer, so the leader writes to it",
+    .mode = "nopaxos",
+    .clients = 2,
+    .operations = 20,
+    .horizon_ns = 3000 * MS,
+    .rules =
+	{
+	    {.type = MESSAGE_ORDERED, .to = R(0)},
+	    {.type = MESSAGE_REQUEST, .to = S(0), .after = 1, .until = 5, .act = SCENARIO_DROP},
+	    {.type = VR_PREPARE_OK, .until = 5, .act = SCENARIO_DROP},
+	    {.type = VR_START_VIEW, .view = SCENARIO_IS(7)},
+	    {.type = MESSAGE_SESSION, .after = 4, .like = is_probe},
+	},
+};
+
 /* Once replica 0 is ahead of the others, it loses the checkpoint that it would roll back to. */
 static bool
 leader_cannot_undo(struct sim *sim)
@@ -274,6 +303,7 @@ TELL(sequencer_gone)
 TELL(sequencer_restarts)
 TELL(session_twice)
 TELL(old_session)
+TELL(idle_sequencer)
 TELL(both_gone)
 TELL(noop_on_disk)
 TELL(behind)
@@ -305,6 +335,7 @@ static const struct unit_story stories[] = {
     STORY(sequencer_restarts),
     STORY(session_twice),
     STORY(old_session),
+    STORY(idle_sequencer),
     STORY(both_gone),
     STORY(noop_on_disk),
     STORY(behind),

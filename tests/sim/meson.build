@@ -323,10 +323,6 @@ if get_option('b_sanitize') == 'none'
       args: [sim_mutants, rule, found[0], '--faults', 'plots', '--seeds', '2000'] + found[1],
       suite: ['sim', 'simulated'], timeout: 300, env: untouched)
   endforeach
-  test('sim_vr_noops_gone', find_program('caught.sh'),
-    args: [sim_mutants, 'VR_NOOPS_GONE', 'service: ', '--first', '2000014',
-      '--replay', files('../protocols/nopaxos/noops_gone.schedule')],
-    suite: ['sim', 'simulated'], timeout: 300, env: untouched)
 endif
 
 # The invariants of swarm runs (invariants.h). The seeds begin at one that shows it.

@@ -119,8 +119,9 @@ diverted_requests_put_off_no_tick(void)
 	session(4);
 	admission_ask(4, SEQUENCER_DIVERT);
 	uint64_t tick_ns = sequencer_machine.deadline(replica->self);
-	request(SLOT, 1, 8);
+	incoming(replica, MESSAGE_REQUEST, PROOF_MAC, 8)->sender = SLOT;
 	arrive(replica, tick_ns - 1);
+	CU_ASSERT_EQUAL(replica->out.sends_count, 1);
 	CU_ASSERT_EQUAL(sequencer_machine.deadline(replica->self), tick_ns);
 	rig_close(replica);
 }

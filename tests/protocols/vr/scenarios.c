@@ -612,6 +612,7 @@ late_request_fills_no_old_slot(void)
 		    .act = SCENARIO_HOLD,
 		    .amount = 7},
 		{.type = MESSAGE_ORDERED,
+		    .from = SEQUENCER,
 		    .view = SCENARIO_IS(1),
 		    .seq = SCENARIO_IS(1),
 		    .act = SCENARIO_DROP},

@@ -754,6 +754,9 @@ block_keep(struct chain *r, const struct event *event, const struct proposal *p,
 	b->arrived_ns = r->me.now_ns;
 	b->vouched = batch_is_vouched(r, event, p, out);
 	r->figures.refused += !b->vouched;
+	/* After a retreat it may be an ancestor of the tip, though no QC names it. */
+	if (!r->whole && b->view < r->tip_view)
+		chain_remark(r);
 	return b;
 }
 

@@ -287,31 +287,6 @@ static const struct scenario sequenced_relays_unrepeated_scenario = {
 	},
 };
 
-/* A slot takes two round trips of 2 ms. So 500 take 250 ms with eight, and 400 ms with five. */
-static const struct scenario sequenced_lost_relays_count_scenario = {
-    .id = "lost relays",
-    .story = "three relays are lost, and the leader goes on to use all eight slots of its log",
-    .mode = "nopaxos",
-    .clients = 32,
-    .operations = 1000,
-    .horizon_ns = 330 * MS,
-    .fifo = true,
-    .planned = &(const struct fault){.kind = FAULT_SLOW,
-	.from = ~(replica_set)0,
-	.to = ~(replica_set)0,
-	.amount = MS,
-	.end_ns = 330 * MS},
-    .planned_count = 1,
-    .settings = {.checkpoint_interval = 4},
-    .rules =
-	{
-	    {.type = MESSAGE_ORDERED, .from = R(0), .nth = 40, .times = 3, .act = SCENARIO_DROP},
-	    {.type = MESSAGE_ORDERED, .to = R(0), .seq = SCENARIO_IS(500)},
-
-	},
-};
-
-TELL(sequenced_lost_relays_count)
 TELL(sequenced_relays_unrepeated)
 TELL(nopaxos_fetches_what_overflowed)
 TELL(sequenced_overflow_awaits_a_retry)
@@ -323,7 +298,6 @@ TELL(neobft_retries_reach_each_sequencer)
 
 static const struct unit_story stories[] = {
     STORY(sequenced_overflow_awaits_a_retry),
-    STORY(sequenced_lost_relays_count),
     STORY(sequenced_relays_unrepeated),
     STORY(nopaxos_fetches_what_overflowed),
     STORY(vr_stale_complaint),

@@ -53,7 +53,7 @@ is_of_the_crowd(struct sim *sim, const struct message_header *h, uint16_t to)
 #define ENDS(name)                                                                            \
 	{                                                                                     \
 		.clients = 48, .operations = 3000, .settings = {.checkpoint_interval = 4},    \
-		.id = "O2", .mode = name,                                                     \
+		.id = "O2", .mode = (name),                                                   \
 		.story = "the crowd leaves, and requests are numbered directly again",        \
 		.rules = {                                                                    \
 		    {.type = MESSAGE_ORDERED, .from = R(0)},                                  \

@@ -328,7 +328,16 @@ fetch_ahead(struct neobft *r, struct outbox *out)
 void
 neobft_log_on_gap(struct neobft *r, struct outbox *out)
 {
-	fetch_say(r, fetch_from(r), r->top + 1, out);
+	replica_set to = fetch_from(r);
+	bool ahead =
+	    r->me.config.round_trip_ns != 0 && r->active && (to & member_others(&r->me)) == 0;
+	/* The answers for later holes may have been lost in the same full queue. */
+	if (ahead && to != 0) {
+		r->asked = r->top;
+		fetch_ahead(r, out);
+	} else {
+		fetch_say(r, to, r->top + 1, out);
+	}
 	r->figures.gaps += r->gap_tries == 0;
 	r->gap_tries++;
 	r->gap_ns = r->me.now_ns + hold_ns(r);

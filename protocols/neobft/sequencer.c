@@ -8,12 +8,15 @@
  */
 #include "engine/api/outline.h"
 #include "engine/api/quorum.h"
+#include "protocols/common/numbers.h"
 #include "protocols/neobft/mutant.h"
 #include "protocols/neobft/reports.h"
 
 enum {
-	KEPT_MAX = 8192,	 /* numbers whose requests can be sent again, ... */
-	KEPT_SIZE = 1 << 21,	 /* ... and their bytes */
+	KEPT_MIN = 8192,	 /* numbers whose requests can be sent again, ... */
+	KEPT_SIZE_MIN = 1 << 21, /* ... and their bytes */
+	KEPT_SIZE_MAX = 1 << 28,
+	KEPT_PER_CLIENT = 4,	 /* a request, and its retries until a BACKLOG arrives */
 	SENT_AGAIN_MAX = 32,	 /* for one FETCH */
 	TICKS_PER_TIMEOUT = 128, /* of the view: the first TICK comes so soon after a request */
 	TICK_DOUBLINGS_MAX = 4,	 /* then they become rarer */
@@ -26,9 +29,9 @@ enum {
 	OUTLINED_SIZE_MIN = 4096,
 };
 
-/* Bytes [at, at + size) of all that was ever kept; the ring has the last of them. */
+/* Bytes [at, at + size) of the ring. */
 struct kept {
-	uint64_t at;
+	uint32_t at;
 	uint32_t size;
 	struct probe probe; /* where there is no request */
 };
@@ -50,15 +53,18 @@ struct sequencer {
 	struct protocol_config config;
 	struct stamp stamp;
 	replica_set everybody;
-	uint64_t life;	  /* 0: nothing has happened yet */
-	uint64_t wall_us; /* for the batch that is opened */
-	bool overruled;	  /* the replicas' clocks are used instead of this host's */
-	bool paused;	  /* requests are dropped until a view has begun */
-	uint64_t number;  /* the last one given */
-	uint64_t first;	  /* that can be sent again */
-	uint64_t backlog; /* see neobft_reports_backlog() */
-	uint64_t written;
-	uint64_t ring_size;
+	uint64_t life;	    /* 0: nothing has happened yet */
+	uint64_t wall_us;   /* for the batch that is opened */
+	bool overruled;	    /* the replicas' clocks are used instead of this host's */
+	bool paused;	    /* requests are dropped until a view has begun */
+	uint64_t number;    /* the last one given */
+	uint64_t first;	    /* that can be sent again */
+	uint64_t backlog;   /* see neobft_reports_backlog() */
+	uint64_t lap_first; /* the first number since the ring last wrapped */
+	uint32_t written;   /* bytes since then */
+	uint32_t ring_size; /* in use; it may change at any time */
+	uint32_t kept_max;  /* numbers; so may this */
+	uint32_t list_mask;
 	uint64_t pulses;
 	uint64_t tick_ns;
 	uint32_t ticks;		 /* since the last request */
@@ -71,8 +77,8 @@ struct sequencer {
 	uint64_t sent_again;
 	uint64_t nonces[REPLICAS_MAX];
 	uint64_t echoes[REPLICAS_MAX]; /* the pulses that came with each nonce */
-	struct kept list[KEPT_MAX];
 	struct neobft_reports reports;
+	struct kept *list;
 	struct slot *slots;
 	struct protocol_config limits; /* `config`, lowered to what the replicas accept */
 	uint8_t *ring;
@@ -101,20 +107,39 @@ room_of(const struct protocol_config *config)
 	return BATCH_TIME_SIZE + batch_padded(config->request_size_max);
 }
 
-/* A large request fits, with others. */
-static uint64_t
-ring_size(const struct protocol_config *config)
+/*
+ * Nothing holds the clients back while the replicas' logs are full, and a number that is dropped
+ * before it is logged ends the view. So there is room for all clients that `limits` allows.
+ */
+static uint32_t
+kept_max(const struct protocol_config *limits)
 {
-	uint64_t least = 8ull * room_of(config);
-	uint32_t usual = protocol_table(config, KEPT_SIZE);
-	return least > usual ? least : usual;
+	return max_u32(protocol_table(limits, KEPT_MIN), KEPT_PER_CLIENT * limits->slots_count);
+}
+
+/* The same in bytes. Several of the largest requests fit, whatever the limits are. */
+static uint32_t
+ring_size(const struct protocol_config *config, const struct protocol_config *limits)
+{
+	uint32_t least = max_u32(8 * room_of(config), protocol_table(config, KEPT_SIZE_MIN));
+	uint64_t wanted = (uint64_t)KEPT_PER_CLIENT * limits->slots_count * room_of(limits);
+	return max_u32(least, (uint32_t)min_u64(wanted, KEPT_SIZE_MAX));
+}
+
+static uint32_t
+list_count(const struct protocol_config *config)
+{
+	uint32_t count = 1;
+	while (count < kept_max(config))
+		count *= 2;
+	return count;
 }
 
 static size_t
 size(const struct protocol_config *config)
 {
-	return sizeof(struct sequencer) + ring_size(config) +
-	       config->slots_count * sizeof(struct slot);
+	return sizeof(struct sequencer) + ring_size(config, config) +
+	       config->slots_count * sizeof(struct slot) + list_count(config) * sizeof(struct kept);
 }
 
 static void
@@ -128,9 +153,12 @@ init(void *self, const struct protocol_config *config)
 	s->everybody = quorum_everybody(config->replicas_count);
 	s->first = 1;
 	s->backlog = UINT64_MAX;
-	s->ring_size = ring_size(config);
+	s->kept_max = kept_max(config);
+	s->ring_size = ring_size(config, config);
 	s->ring = (uint8_t *)(s + 1);
 	s->slots = (struct slot *)(void *)(s->ring + s->ring_size);
+	s->list = (struct kept *)(void *)(s->slots + config->slots_count);
+	s->list_mask = list_count(config) - 1;
 	s->limits = *config;
 	s->limits.batch_size_max = UINT32_MAX;
 }
@@ -163,27 +191,34 @@ screen(const void *self, const struct message *m, struct claims *claims)
 
 /* ---- numbers ------------------------------------------------------------------------------- */
 
+static struct kept *
+kept_at(const struct sequencer *s, uint64_t number)
+{
+	return &s->list[number & s->list_mask];
+}
+
 /* Room for so many bytes behind what is kept; what it overwrites cannot be sent again. */
 static uint8_t *
 ring_reserve(struct sequencer *s, uint32_t bytes)
 {
-	uint64_t left = s->ring_size - s->written % s->ring_size;
 	check(bytes <= s->ring_size);
-	if (bytes > left)
-		s->written += left;
-	while (s->first <= s->number &&
-	       s->list[s->first % KEPT_MAX].at + s->ring_size < s->written + bytes)
+	if (s->written + bytes > s->ring_size) {
+		s->first = max_u64(s->first, s->lap_first);
+		s->lap_first = s->number + 1;
+		s->written = 0;
+	}
+	while (s->first < s->lap_first && kept_at(s, s->first)->at < s->written + bytes)
 		s->first++;
-	return s->ring + s->written % s->ring_size;
+	return s->ring + s->written;
 }
 
 /* The next number is for the first so many of these bytes. */
 static void
 keep(struct sequencer *s, uint32_t bytes)
 {
-	if (s->number + 1 - s->first >= protocol_table(&s->config, KEPT_MAX))
+	if (s->number + 1 - s->first >= s->kept_max)
 		s->first++;
-	s->list[++s->number % KEPT_MAX] = (struct kept){.at = s->written, .size = bytes};
+	*kept_at(s, ++s->number) = (struct kept){.at = s->written, .size = bytes};
 	s->written += bytes;
 }
 
@@ -199,7 +234,7 @@ beside_requests(const struct sequencer *s)
 static void
 send_kept(const struct sequencer *s, uint64_t number, replica_set to, struct outbox *out)
 {
-	const struct kept *k = &s->list[number % KEPT_MAX];
+	const struct kept *k = kept_at(s, number);
 	struct letter letter = {
 	    .type = MESSAGE_ORDERED,
 	    .proof = s->config.sequencer_proof,
@@ -211,7 +246,7 @@ send_kept(const struct sequencer *s, uint64_t number, replica_set to, struct out
 	uint8_t *body = outbox_write(out, send, &s->stamp, &letter);
 	send->flags = SEND_BATCH;
 	if (k->size > 0)
-		memcpy(body, s->ring + k->at % s->ring_size, k->size);
+		memcpy(body, s->ring + k->at, k->size);
 	else
 		memcpy(send->header->digest, &k->probe, sizeof(k->probe));
 }
@@ -285,7 +320,7 @@ probe_order(struct sequencer *s, uint64_t now_ns, struct outbox *out)
 	s->probes_given++;
 	ring_reserve(s, 0);
 	keep(s, 0);
-	s->list[s->number % KEPT_MAX].probe =
+	kept_at(s, s->number)->probe =
 	    (struct probe){.replica = replica, .nonce = s->nonces[replica]};
 	send_kept(s, s->number, s->everybody, out);
 }
@@ -320,7 +355,7 @@ on_fetch(struct sequencer *s, const struct message_header *h, struct outbox *out
 		return;
 	for (uint64_t number = h->seq; number <= s->number && number - h->seq < SENT_AGAIN_MAX;
 	     number++) {
-		uint64_t bytes = beside_requests(s) + s->list[number % KEPT_MAX].size;
+		uint64_t bytes = beside_requests(s) + kept_at(s, number)->size;
 		bool large = bytes > out->sends[out->sends_count].capacity;
 		if (large && number > h->seq)
 			return;
@@ -359,6 +394,8 @@ on_ping(struct sequencer *s, const struct event *event, struct outbox *out)
 	s->limits.batch_size_max = (uint32_t)agreed[NEOBFT_BATCH_SIZE];
 	s->limits.batch_count_max = smaller(own->batch_count_max, agreed[NEOBFT_BATCH_COUNT]);
 	s->limits.slots_count = smaller(own->slots_count, agreed[NEOBFT_CLIENT_SLOTS]);
+	s->kept_max = kept_max(&s->limits);
+	s->ring_size = ring_size(own, &s->limits);
 }
 
 /* False until enough replicas have reported their clocks; no view can begin before that. */
@@ -499,7 +536,7 @@ audit(const void *self)
 {
 	const struct sequencer *s = self;
 	check(s->first <= s->number + 1);
-	check(s->number - s->first < KEPT_MAX || s->first == s->number + 1);
+	check(s->number - s->first <= s->list_mask || s->first == s->number + 1);
 }
 
 static uint64_t

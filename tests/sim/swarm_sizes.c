@@ -135,9 +135,6 @@ scarcity_draw(struct sim *sim)
 	sim->loops_max = PICK(&r, 0, 1, 2);
 	if (sim->config->search)
 		plan->protocol.table_halvings = (uint8_t)PICK(&r, 4, 8, 8);
-	/* NeoBFT's sequencer must be able to keep a request of each client: neobft.md, "Limits". */
-	if (sim->config->search && sim->options.mode->sequencer_keyed && sim->options.clients >= 32)
-		plan->protocol.table_halvings = 4;
 	trace_note(sim,
 	    "strained: %u client nodes, held %u, waiting %u, assemblies %u, results %u, loops %u%s",
 	    sim->clients_count, plan->protocol.held_max, plan->archive.waiting_max,

@@ -197,6 +197,15 @@ overrun(struct sim *sim)
 	bound(sim, "an interval", took_ns / INTERVALS, INTERVAL_TRIPS * trip_ns(sim));
 }
 
+/* The same with larger requests, which wait in a sequencer that keeps them: no view fails. */
+static void
+queued(struct sim *sim)
+{
+	uint64_t first = views(sim);
+	overrun(sim);
+	views_expect(sim, first);
+}
+
 static void
 failover(struct sim *sim)
 {
@@ -314,6 +323,8 @@ static const struct trial trials[] = {
     {"idle", idle, "-w null", 1, false, true},
     {"loaded", loaded, "-w null", CROWD, false, true},
     {"overrun", overrun, "-w null --checkpoint-interval 256", 1500, true, false},
+    {"queued", queued, "-w echo --request-size 1000 --reply-size 8 --checkpoint-interval 256", 3000,
+	true, false},
     {"failover", failover, "-w null", 8, true, true},
     {"large", large, "-w echo --request-size 524288 --reply-size 524288 --checkpoint-interval 32",
 	2, false, false},
@@ -422,7 +433,8 @@ main(int argc, char **argv)
 			if (!matches(argc, argv, 1, p->name) ||
 			    !matches(argc, argv, 2, trial->name) ||
 			    (trial->replicated && (p->flags & PROTOCOL_SINGLE) != 0) ||
-			    (trial->drive == overrun && p->sequencer == NULL))
+			    (trial->drive == overrun && p->sequencer == NULL) ||
+			    (trial->drive == queued && (p->flags & PROTOCOL_SEQUENCER_KEYED) == 0))
 				continue;
 			bool both = argc <= 3 && trial->world && (p->flags & PROTOCOL_SINGLE) == 0;
 			runs += 1u + both;

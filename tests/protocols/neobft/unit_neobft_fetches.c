@@ -522,7 +522,75 @@ lowered_limit_closes_one_batch(void)
 	free(s);
 }
 
+/* Returns the first number that can be sent again. */
+static uint64_t
+limits_report(void *s, uint32_t slots_count, uint32_t request_size_max)
+{
+	static uint64_t pulses;
+	const struct ping limits = {.pulses = ++pulses,
+	    .request_size_max = request_size_max,
+	    .batch_size_max = 4096,
+	    .batch_count_max = 1,
+	    .slots_count = slots_count};
+	struct message_header ping = {.type = NEOBFT_PING, .size = sizeof(ping)};
+	struct tick tick;
+	sequencer_step(s, &ping);
+	ping.view = rig.out.sends[0].header->view;
+	memcpy(ping.digest, &limits, sizeof(limits));
+	for (; ping.sender < 3; ping.sender++)
+		sequencer_step(s, &ping);
+	memcpy(&tick, rig.out.sends[0].header->digest, sizeof(tick));
+	return tick.first;
+}
+
+/* Like oskr-sequencer, it learns the sizes from the replicas. Here they change while it runs. */
+static void
+sequencer_keeps_a_crowd(void)
+{
+	enum { SIZE = 2048, MIB = 1 << 20 };
+	static const struct {
+		uint32_t clients, size, requests, kept;
+	} rows[] = {{1, SIZE, 5000, 2 * MIB / SIZE}, {3000, SIZE, 30000, 12000},
+	    {60000, SIZE, 300000, 256 * MIB / SIZE}, {1, SIZE, 5000, 2 * MIB / SIZE},
+	    {1, 128, 20000, 8192}, {5000, 128, 50000, 20000}};
+	const struct protocol_config config = {.replicas_count = 4,
+	    .self = 4,
+	    .faults = 1,
+	    .slots_count = 65535,
+	    .batch_count_max = 1,
+	    .request_size_max = SIZE,
+	    .sequencer_proof = PROOF_COVERED,
+	    .view_timeout_ns = 20000000};
+	struct message_header request = {.type = MESSAGE_REQUEST};
+	void *s = calloc(1, neobft_sequencer.size(&config));
+	check(s != NULL);
+	neobft_sequencer.init(s, &config);
+	for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+		limits_report(s, rows[i].clients, rows[i].size);
+		request.size = rows[i].size;
+		for (uint32_t k = 0; k < rows[i].requests; k++) {
+			request.seq++;
+			sequencer_step(s, &request);
+		}
+		uint64_t first = limits_report(s, rows[i].clients, rows[i].size);
+		uint64_t kept = request.seq + 1 - first;
+		CU_ASSERT(kept <= rows[i].kept && kept + 2 >= rows[i].kept);
+		neobft_sequencer.audit(s);
+		if (rows[i].size < SIZE)
+			continue;
+		/* The oldest one is intact. Each request's timestamp is its number. */
+		const struct message_header fetch = {.type = NEOBFT_FETCH,
+		    .size = sizeof(fetch),
+		    .view = rig.out.sends[0].header->view,
+		    .seq = first};
+		CU_ASSERT_EQUAL_FATAL(sequencer_step(s, &fetch), 1);
+		CU_ASSERT_EQUAL(rig.out.sends[0].header[1].seq, first);
+	}
+	free(s);
+}
+
 static const struct unit_story stories[] = {
+    {"the sequencer keeps a crowd", sequencer_keeps_a_crowd},
     {"a lowered limit closes one batch", lowered_limit_closes_one_batch},
     {"a needed transfer outlasts views", needed_transfer_outlasts_views},
     {"decoy hides no rank", decoy_hides_no_rank},

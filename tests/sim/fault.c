@@ -76,6 +76,7 @@ static const char *const names[FAULT_KINDS_COUNT] = {
     [FAULT_SLOW_BATCHES] = "slow-batches",
     [FAULT_BURSTS] = "bursts",
     [FAULT_FULL_LOAD] = "full-load",
+    [FAULT_MIRROR] = "mirror",
     [FAULT_MESSAGE_LOST] = "message-lost",
     [FAULT_MESSAGE_DUPLICATED] = "message-duplicated",
     [FAULT_MESSAGE_CORRUPTED] = "message-corrupted",

@@ -251,11 +251,11 @@ lie_choose(struct sim_node *node, uint16_t to, const struct message_header *h, u
 	struct sim *sim = node->sim;
 	for (uint32_t i = 0; i < sim->active_count; i++) {
 		const struct fault *f = &sim->schedule.list[sim->active[i]];
-		bool lie =
-		    fault_is_client(f->kind) ||
-		    (fault_is_lie(f->kind) && f->kind != FAULT_TWIN && f->kind != FAULT_GENERATE &&
-			f->kind != FAULT_INVENT && f->kind != FAULT_RERUN &&
-			f->kind != FAULT_HISTORY && f->kind != FAULT_PREEMPT);
+		bool lie = fault_is_client(f->kind) ||
+			   (fault_is_lie(f->kind) && f->kind != FAULT_TWIN &&
+			       f->kind != FAULT_GENERATE && f->kind != FAULT_INVENT &&
+			       f->kind != FAULT_RERUN && f->kind != FAULT_HISTORY &&
+			       f->kind != FAULT_PREEMPT && f->kind != FAULT_MIRROR);
 		if (!lie || !set_has(f->from, node->index))
 			continue;
 		if (!set_has(deceived(sim, f, h), to) && f->kind != FAULT_PARTIAL_VECTOR)

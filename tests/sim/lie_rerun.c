@@ -3,7 +3,9 @@
  * FAULT_RERUN: liars pool authentic messages of every type, from all ages of the run, and replay
  * each type's sequence in its original order, several times per view timeout.
  * FAULT_PREEMPT: an old message arrives just before each new one of its sender and type, and may
- * use up the sender's share of answers. See sim.h.
+ * use up the sender's share of answers.
+ * FAULT_MIRROR: a liar sends a victim's question under its own name, garbled if the amount is odd,
+ * and hands the victim the answer first. A signature does not say whom a message is for. See sim.h.
  */
 #include <stdlib.h>
 
@@ -61,6 +63,16 @@ lie_rerun(struct sim_node *node, const struct fault *fault)
 	}
 }
 
+/* Liars have the quickest links. Takes a reference. */
+static void
+rush(struct sim *sim, uint16_t from, uint16_t to, struct packet *packet, const char *remark)
+{
+	if (sim->config->trace != NULL)
+		trace_message(sim, from, to, packet, remark);
+	network_post(&sim->network,
+	    &(struct arrival){.at_ns = sim->now_ns, .packet = packet, .from = from, .to = to});
+}
+
 void
 lie_preempt(struct sim *sim, const struct sim_passage *passage)
 {
@@ -84,23 +96,61 @@ lie_preempt(struct sim *sim, const struct sim_passage *passage)
 		const struct fault *f = &sim->schedule.list[sim->active[i]];
 		if (f->kind != FAULT_PREEMPT || !set_has(f->to, passage->from))
 			continue;
-		const struct arrival a = {.at_ns = sim->now_ns,
-		    .packet = said[f->amount % PREEMPT_AGES],
-		    .from = set_first(f->from),
-		    .to = passage->to};
+		struct packet *old = said[f->amount % PREEMPT_AGES];
 		/* A replay may be answered in its own type, which would feed a storm. */
 		if (sim->now_ns >= s->next_ns) {
 			s->next_ns =
 			    sim->now_ns + sim->options.view_timeout_ns / PREEMPTS_PER_TIMEOUT;
 			s->told = 0;
 		}
-		if (a.packet == NULL || set_has(s->told, a.to))
+		if (old == NULL || set_has(s->told, passage->to))
 			continue;
-		s->told |= replica_bit(a.to);
-		a.packet->references++;
-		network_post(&sim->network, &a);
-		if (sim->config->trace != NULL)
-			trace_message(sim, a.from, a.to, a.packet, "old");
+		s->told |= replica_bit(passage->to);
+		old->references++;
+		rush(sim, set_first(f->from), passage->to, old, "old");
+	}
+}
+
+static void
+question_copy(struct sim *sim, const struct fault *f, const struct sim_passage *passage)
+{
+	struct sim_mirror *m = &sim->reruns.mirrors[passage->to];
+	struct lie_letter copy;
+	if (sim->now_ns < m->until_ns ||
+	    !lie_open(sim, &copy, passage->packet->data, passage->packet->size))
+		return;
+	*m = (struct sim_mirror){.liar = set_first(f->from),
+	    .victim = passage->from,
+	    .until_ns = sim->now_ns + sim->around.delay_min_ns};
+	copy.header->sender = m->liar;
+	for (uint32_t i = 0; f->amount % 2 != 0 && i < copy.body_size; i++)
+		copy.body[i] = (uint8_t)~copy.body[i];
+	struct packet *packet = lie_seal(&sim->nodes[m->liar], &copy, passage->to, 0);
+	rush(sim, m->liar, passage->to, packet, "copied");
+}
+
+void
+lie_mirror(struct sim *sim, const struct sim_passage *passage)
+{
+	const struct message_header *header = (const void *)passage->packet->data;
+	struct sim_reruns *r = &sim->reruns;
+	if (passage->from >= sim->replicas_count || passage->to >= sim->replicas_count ||
+	    set_has(sim->liars, passage->from) || header->sender != passage->from ||
+	    (header->proof != PROOF_SIGNATURE && header->proof < PROOF_MERKLE))
+		return;
+	if (r->mirrors == NULL)
+		r->mirrors = calloc(sim->replicas_count, sizeof(*r->mirrors));
+	check(r->mirrors != NULL);
+	const struct sim_mirror *m = &r->mirrors[passage->from];
+	if (sim->now_ns < m->until_ns && passage->to == m->liar) {
+		passage->packet->references++;
+		rush(sim, m->liar, m->victim, passage->packet, "passed on");
+	}
+	for (uint32_t i = 0; i < sim->active_count && !set_has(sim->liars, passage->to); i++) {
+		const struct fault *f = &sim->schedule.list[sim->active[i]];
+		if (f->kind == FAULT_MIRROR && f->type == header->type &&
+		    set_has(f->to, passage->from))
+			question_copy(sim, f, passage);
 	}
 }
 
@@ -129,4 +179,5 @@ lie_rerun_free(struct sim *sim)
 		}
 	}
 	free(r->said);
+	free(r->mirrors);
 }

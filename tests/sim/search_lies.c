@@ -162,6 +162,36 @@ search_policy_move(struct drawer *d)
 	ANY_OF(d, policies)(d, one_of(d, d->replicas & ~d->liars));
 }
 
+static void
+mirror_add(struct drawer *d, uint8_t type)
+{
+	lasting_add(d, (struct fault){.kind = FAULT_MIRROR,
+			   .from = d->liars,
+			   .to = d->replicas & ~d->liars,
+			   .type = type,
+			   .amount = below(d, 3) != 0});
+}
+
+void
+search_mirror_draw(struct drawer *d)
+{
+	enum { TYPES_COUNT = 20 }; /* of a protocol, about */
+	if (d->liars != 0 && d->sim->options.auth == AUTH_SIGN && chance(d, 40))
+		mirror_add(d, (uint8_t)(MESSAGE_PROTOCOL + below(d, TYPES_COUNT)));
+}
+
+void
+search_mirror_ending(struct drawer *d)
+{
+	replica_set laggard = one_of(d, d->replicas & ~d->liars);
+	search_earlier_faults_end(d);
+	step_now(d, 3);
+	mirror_add(d, MESSAGE_FETCH);
+	add(d, (struct fault){.kind = FAULT_PARTITION, .from = laggard, .to = d->all});
+	wait_for(d, CUE_LOADED);
+	wait_for(d, CUE_LOADED);
+}
+
 /* ---- Obstruction ---------------------------------------------------------------- */
 
 /* A random lie soon leaves a gap in which a view succeeds. These do not. */

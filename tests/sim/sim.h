@@ -382,12 +382,20 @@ struct sim_said {
 	uint64_t next_ns; /* ... before this time */
 };
 
+/* The last question that a liar has copied to one replica. */
+struct sim_mirror {
+	uint16_t liar;
+	uint16_t victim;
+	uint64_t until_ns; /* answers are passed on */
+};
+
 /* The messages that all liars have collected: lie_rerun.c. */
 struct sim_reruns {
 	struct packet *packets[SIM_RERUN_TYPES][SIM_RERUN_AGES];
 	uint64_t counts[SIM_RERUN_TYPES];
 	uint64_t next_ns;			  /* the earliest time of the next replay */
 	struct sim_said (*said)[SIM_RERUN_TYPES]; /* by replica; NULL: nothing yet */
+	struct sim_mirror *mirrors;		  /* likewise */
 };
 
 /* Memory that nodes have given back. A fork pays for each page that is mapped or written anew. */
@@ -733,6 +741,8 @@ void lie_rerun_free(struct sim *sim);
 /* For FAULT_PREEMPT: a message leaves; a node restarts. */
 void lie_preempt(struct sim *sim, const struct sim_passage *passage);
 void lie_preempt_restart(const struct sim_node *node);
+/* For FAULT_MIRROR: a message leaves. */
+void lie_mirror(struct sim *sim, const struct sim_passage *passage);
 
 /* ---- sim_trace.c ---------------------------------------------------------- */
 

@@ -188,8 +188,10 @@ search_sent(struct sim *sim, const struct sim_passage *passage)
 	const struct sim_node *sender = &sim->nodes[passage->from];
 	novelty_sent(sender, header);
 	rounds_sent(passage);
-	if (sim->liars != 0)
+	if (sim->liars != 0) {
 		lie_preempt(sim, passage);
+		lie_mirror(sim, passage);
+	}
 	if (set_has(play.reached, passage->from) && sim->now_ns >= sim->around.horizon_ns &&
 	    is_reply(sim, passage))
 		client_links_restore(sim);

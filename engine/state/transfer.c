@@ -170,6 +170,24 @@ pipelines_offer(struct transfer *t, uint32_t peer)
 
 /* ---- what comes in ----------------------------------------------------- */
 
+/* The number of the fetch that a message answers. */
+static uint64_t
+number_of(const struct message_header *h)
+{
+	return h->view & ~TRANSFER_ADDRESS_MASK;
+}
+
+/*
+ * Unlike a MAC, a signature holds for every receiver. Without these bits a liar could obtain empty
+ * answers under the numbers of another replica's fetches, and end each of those with one.
+ */
+static uint64_t
+address_of(const struct transfer *t, uint32_t asker, uint32_t source)
+{
+	uint64_t pair = (asker + 1ull) << 8 | (source + 1ull);
+	return t->proof == PROOF_SIGNATURE ? pair << TRANSFER_ADDRESS_SHIFT : 0;
+}
+
 static uint64_t
 ask_timeout_ns_max(const struct transfer_ask *ask)
 {
@@ -218,15 +236,21 @@ transfer_screen(const struct transfer *t, const struct message *m, struct claims
 	if (h->sender >= t->stamp.replicas_count || h->sender == t->stamp.sender ||
 	    h->instance != MESSAGE_INSTANCE_NONE || h->proof != t->proof)
 		return VERDICT_DROP;
+	uint64_t address = h->view & TRANSFER_ADDRESS_MASK;
 	if (h->type == MESSAGE_FETCH) {
-		if (!fetch_valid(m))
+		/* Earlier releases give no address. */
+		if (!fetch_valid(m) ||
+		    (address != 0 && address != address_of(t, h->sender, t->stamp.sender)))
 			return VERDICT_DROP;
+	} else if (address != address_of(t, t->stamp.sender, h->sender)) {
+		return VERDICT_DROP;
 	} else {
 		/* Numbers only grow: what is not the last fetch's answer never will be. */
 		const struct transfer_ask *ask = &t->asks[h->sender];
 		bool awaited = (h->view & TRANSFER_PIPELINED) != 0
 				   ? pipeline_index(t, h->sender) < TRANSFER_PIPELINES
-				   : h->view == ask->number || answer_is_too_slow(ask, h->view) ||
+				   : number_of(h) == ask->number ||
+					 answer_is_too_slow(ask, number_of(h)) ||
 					 answer_missed_its_target(t, h);
 		if (h->type != MESSAGE_BLOCKS || !awaited || !blocks_valid(m, &head))
 			return VERDICT_DROP;
@@ -360,7 +384,7 @@ on_pipelined(struct transfer *t, uint64_t now_ns, const struct message *m)
 {
 	uint32_t peer = m->header->sender;
 	uint32_t index = pipeline_index(t, peer);
-	uint64_t number = m->header->view & ~TRANSFER_PIPELINED;
+	uint64_t number = number_of(m->header) & ~TRANSFER_PIPELINED;
 	struct pipeline *s = &t->pipelines[index % TRANSFER_PIPELINES];
 	const struct pipeline_fetch *fetch =
 	    index < TRANSFER_PIPELINES ? pipeline_find(s, number) : NULL;
@@ -388,10 +412,10 @@ on_blocks(struct transfer *t, uint64_t now_ns, const struct message *m)
 {
 	struct transfer_ask *ask = &t->asks[m->header->sender];
 	struct blocks_head head;
-	if (!t->active || ask->waiting == 0 || m->header->view != ask->number ||
+	if (!t->active || ask->waiting == 0 || number_of(m->header) != ask->number ||
 	    m->header->seq != t->position) {
 		t->counters.late++;
-		ask->slow_doublings += answer_is_too_slow(ask, m->header->view);
+		ask->slow_doublings += answer_is_too_slow(ask, number_of(m->header));
 		t->stay.late |= answer_missed_its_target(t, m->header);
 		/* It was cut off, or slow, and is there now: it need not rest. */
 		if (ask->overdue && ask->strikes == 0)
@@ -785,7 +809,7 @@ fetch_write(struct transfer *t, const struct transfer_fetch *fetch, struct outbo
 	    .proof = t->proof,
 	    .instance = MESSAGE_INSTANCE_NONE,
 	    .body_size = fetch->count * (uint32_t)sizeof(struct state_block),
-	    .view = fetch->number,
+	    .view = fetch->number | address_of(t, t->stamp.sender, fetch->peer),
 	    .seq = t->position,
 	};
 	uint8_t *body = outbox_write(out, send, &t->stamp, &letter);

@@ -67,6 +67,10 @@ static_assert((int)TRANSFER_PEER_BLOCKS_PER_MS == (int)PIPELINE_BLOCKS_PER_MS, "
 
 /* In the number of a pipeline's fetch: it waits behind the one before, instead of replacing it. */
 #define TRANSFER_PIPELINED (1ull << 63)
+/* In the number of a signed fetch, a byte each: 1 + the replica that is asked, 1 + the asker. */
+#define TRANSFER_ADDRESS_SHIFT 47
+#define TRANSFER_ADDRESS_MASK  (0xffffull << TRANSFER_ADDRESS_SHIFT)
+static_assert(TRANSFER_PEERS_MAX < 256, "a byte");
 
 enum blocks_flags {
 	BLOCKS_LAST = 1 << 0, /* nothing more comes of this fetch */

@@ -374,7 +374,39 @@ sources_with_lower_trees_answer_probes(void)
 	world_close();
 }
 
+static bool
+is_screened_in(uint8_t type, uint64_t address)
+{
+	static const uint8_t body[sizeof(struct blocks_head)];
+	static struct claims claims;
+	const struct message_header header = {.type = type,
+	    .sender = 1,
+	    .instance = MESSAGE_INSTANCE_NONE,
+	    .proof = PROOF_SIGNATURE,
+	    .view = address << TRANSFER_ADDRESS_SHIFT};
+	const struct message m = {.header = &header, .body = body, .body_size = sizeof(body)};
+	claims.count = 0;
+	return transfer_screen(&w.transfers[0], &m, &claims) == VERDICT_STEP;
+}
+
+/* Replica 0 hears from replica 1. Earlier releases ask without an address, and echo any. */
+static void
+signed_messages_name_both_replicas(void)
+{
+	world_open(GBIT, 1);
+	w.transfers[0].proof = PROOF_SIGNATURE;
+	CU_ASSERT(is_screened_in(MESSAGE_FETCH, 0));
+	CU_ASSERT(is_screened_in(MESSAGE_FETCH, 0x201));
+	CU_ASSERT_FALSE(is_screened_in(MESSAGE_FETCH, 0x301));
+	CU_ASSERT_FALSE(is_screened_in(MESSAGE_FETCH, 0x203));
+	CU_ASSERT(is_screened_in(MESSAGE_BLOCKS, 0x102));
+	CU_ASSERT_FALSE(is_screened_in(MESSAGE_BLOCKS, 0x302));
+	CU_ASSERT_FALSE(is_screened_in(MESSAGE_BLOCKS, 0));
+	world_close();
+}
+
 static const struct unit_story stories[] = {
+    {"signed messages name both replicas", signed_messages_name_both_replicas},
     {"half of a gigabit is used", half_of_a_gigabit_is_used},
     {"the deep queue of a slow link stays short", deep_queue_of_a_slow_link_stays_short},
     {"a shallow queue is not flooded", shallow_queue_is_not_flooded},

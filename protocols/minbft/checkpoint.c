@@ -344,7 +344,7 @@ minbft_checkpoint_offer(struct minbft *r, uint32_t peer, struct outbox *out)
 	struct draft draft = {
 	    .type = MINBFT_OFFER,
 	    .body_size = 32 + stable_size(r),
-	    .view = r->me.view,
+	    .view = r->me.view | question_address(replica_bit(peer)),
 	    .seq = p->offered,
 	    .body = p->offer,
 	};
@@ -369,7 +369,7 @@ minbft_checkpoint_screen_offer(
 {
 	const struct message_header *h = m->header;
 	if (!member_proof_fits(&r->me, h) || h->seq <= r->delivered || h->seq > r->stable.seq ||
-	    m->body_size != 32 + stable_size(r))
+	    m->body_size != 32 + stable_size(r) || !question_is_for(&r->me, h->view))
 		return VERDICT_DROP;
 	claims_add_message(claims, m, h->sender, r->me.config.self);
 	return proof_screen(r, h->seq, m->body, m->body + 32, claims);

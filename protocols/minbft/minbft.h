@@ -44,7 +44,8 @@ enum minbft_type {
 	MINBFT_BODY,			/* likewise, with it */
 	MINBFT_SYNCED,			/* to oneself: the own messages up to seq are on disk */
 	MINBFT_HEARTBEAT,		/* bft/heartbeat.h; here only to compare disks */
-	MINBFT_OFFER, /* body: a STABLE's digest and body. Its sender holds that state */
+	/* body: a STABLE's digest and body. It is held for the question_address() in `view`. */
+	MINBFT_OFFER,
 	MINBFT_TYPES_END,
 };
 

@@ -220,6 +220,7 @@ shard_open(const struct shard_config *config)
 		shard_close(s);
 		return NULL;
 	}
+	s->config.protocol = NULL; /* the caller need not keep it */
 	return s;
 }
 

@@ -700,6 +700,8 @@ void
 replica_step(void *owner, const struct event *event)
 {
 	struct replica *r = owner;
+	if (r->shard->byzantine)
+		transfer_date(&r->transfer, r->shard->wall_us);
 	transfer_step(&r->transfer, event->now_ns, event->message);
 }
 
@@ -722,6 +724,8 @@ transfer_pump(struct replica *r)
 	struct transfer *t = &r->transfer;
 	uint64_t now_ns = r->shard->now_ns;
 	transfer_expire(t, now_ns);
+	if (r->shard->byzantine)
+		transfer_date(t, r->shard->wall_us);
 	for (uint32_t i = 0; i < REPLICA_TRANSFERS_MAX && !transfer_done(t); i++) {
 		if (transfer_deadline(t, now_ns) > now_ns)
 			break;

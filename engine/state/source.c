@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* See source.h. One core. */
 #include "engine/state/source.h"
+#include "engine/api/batch.h"
 
 #include <string.h>
 
@@ -126,10 +127,26 @@ queue_advance(struct transfer *t, uint64_t now_ns, uint32_t peer)
 	*first = t->queued[--t->queued_count];
 }
 
+/*
+ * A replay would displace the peer's real fetch, and use up its share. But an old number may also
+ * come from an earlier release or a clock that was set back, so it is served if no new ones come.
+ */
+static bool
+fetch_admit(const struct transfer *t, struct transfer_serve *serve, uint64_t now_ns, uint64_t field)
+{
+	uint64_t number = field & ~(TRANSFER_PIPELINED | TRANSFER_ADDRESS_MASK);
+	struct replay_clock clock = {t->number_min, BATCH_TIME_AHEAD_US / TRANSFER_NUMBER_US};
+	struct replay_window *w = &serve->windows[(field & TRANSFER_PIPELINED) != 0];
+	if (number < TRANSFER_DATED_MIN || !replay_is_new(w, clock, number))
+		return now_ns >= serve->replays_ns;
+	serve->replays_ns = now_ns + HOLD_NS;
+	return true;
+}
+
 void
 source_take(struct transfer *t, uint64_t now_ns, const struct message *m)
 {
-	const struct transfer_serve *serve = &t->serves[m->header->sender];
+	struct transfer_serve *serve = &t->serves[m->header->sender];
 	struct transfer_fetch fetch = {
 	    .number = m->header->view,
 	    .position = m->header->seq,
@@ -139,6 +156,8 @@ source_take(struct transfer *t, uint64_t now_ns, const struct message *m)
 	check(m->body_size <= sizeof(fetch.blocks));
 	memcpy(fetch.blocks, m->body, m->body_size);
 	t->counters.fetched++;
+	if (!fetch_admit(t, serve, now_ns, fetch.number))
+		return;
 	if (serve->next < serve->count && (fetch.number & TRANSFER_PIPELINED) != 0)
 		queue_add(t, &fetch);
 	else

@@ -163,6 +163,10 @@ pipelines_offer(struct transfer *t, uint32_t peer)
 			continue;
 		s->peer = peer;
 		s->blocks_per_message = t->blocks_per_message;
+		/* The peer may have been asked by any pipeline. */
+		for (uint32_t i = 0; i < TRANSFER_PIPELINES && t->number_min != 0; i++)
+			s->next = later(s->next, later(t->pipelines[i].next, t->number_min));
+		pipeline_clear(s);
 		pipeline_open(s, t->asks[peer].trip_ns);
 		return;
 	}
@@ -797,7 +801,8 @@ ask_send(struct transfer *t, uint64_t now_ns, const struct transfer_fetch *fetch
 	ask->probe = peer_needs_probe(t, fetch->peer);
 	ask->overdue = false;
 	t->asked_count++;
-	return ++ask->number;
+	ask->number = later(ask->number + 1, t->number_min);
+	return ask->number;
 }
 
 static void

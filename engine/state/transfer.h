@@ -25,7 +25,8 @@
  *
  * A fetch is answered at a bounded rate, and a newer one of the same peer takes
  * its place: who floods loses only his own answers. An answer is small because
- * the request is: up to 32 KiB for 0.4 KiB, to a replica that proved itself.
+ * the request is: up to 32 KiB for 0.4 KiB, to a replica that proved itself. Where replicas may
+ * lie, numbers begin at the time of day, so that a source can tell a fetch from a replay.
  *
  * A distant peer gets many fetches at once (engine/state/pipeline.h), and answers them in turn. To
  * begin again at the root would cost several round trips for each new checkpoint. So the source
@@ -45,6 +46,7 @@
 #include <assert.h>
 
 #include "engine/api/protocol.h"
+#include "engine/base/replay.h"
 #include "engine/state/pipeline.h"
 #include "engine/state/state.h"
 
@@ -71,6 +73,9 @@ static_assert((int)TRANSFER_PEER_BLOCKS_PER_MS == (int)PIPELINE_BLOCKS_PER_MS, "
 #define TRANSFER_ADDRESS_SHIFT 47
 #define TRANSFER_ADDRESS_MASK  (0xffffull << TRANSFER_ADDRESS_SHIFT)
 static_assert(TRANSFER_PEERS_MAX < 256, "a byte");
+/* Numbers from here on follow the time of day. Those of earlier releases begin at 0. */
+#define TRANSFER_DATED_MIN (1ull << 40)
+enum { TRANSFER_NUMBER_US = 64 };
 
 enum blocks_flags {
 	BLOCKS_LAST = 1 << 0, /* nothing more comes of this fetch */
@@ -118,6 +123,8 @@ struct transfer_ask {
 
 /* What one peer asked of us. */
 struct transfer_serve {
+	struct replay_window windows[2]; /* of single and of pipelined fetches */
+	uint64_t replays_ns;		 /* until then, only new numbers are served */
 	uint64_t number;
 	uint64_t position;
 	uint64_t held;	    /* position of the checkpoint that is held for it; 0: none */
@@ -201,6 +208,7 @@ struct transfer {
 	uint64_t timeout_ns_min;
 	uint64_t round_trip_ns; /* from which the first timeouts were derived */
 	uint64_t position;	/* of the target */
+	uint64_t number_min;	/* of fetches; 0: they are not dated */
 	uint64_t cursor;	/* of state_transfer_next */
 	uint64_t stable;	/* position of the newest stable checkpoint; 0: none */
 	uint64_t window_ms;	/* of the bound on what is served in all */
@@ -223,6 +231,13 @@ struct transfer {
  * messages, of transfer_message_size() bytes at least.
  */
 void transfer_init(struct transfer *t, const struct transfer_config *config);
+
+/* Where replicas may lie, call it before transfer_step() and transfer_write(). */
+static inline void
+transfer_date(struct transfer *t, uint64_t wall_us)
+{
+	t->number_min = wall_us / TRANSFER_NUMBER_US % (1ull << (TRANSFER_ADDRESS_SHIFT - 1));
+}
 
 /* Derives the timeouts again if the round trip has changed. */
 void transfer_retime(struct transfer *t, const struct timing *timing);

@@ -26,7 +26,7 @@ enum autobahn_type {
 			     */
 	AUTOBAHN_STATUS,    /* struct autobahn_status; seq: a question_number() */
 	AUTOBAHN_FLOOR,	    /* seq: a nonce; view: the sender has committed all slots up to here */
-	AUTOBAHN_FETCH,	    /* for COMMITs from this slot on; view: a question_address() */
+	AUTOBAHN_FETCH,	    /* for COMMITs from this slot on; view: a question_stamp() */
 	AUTOBAHN_HEARTBEAT, /* see bft/heartbeat.h; it only tells of slow disks here */
 	AUTOBAHN_LANES,
 	AUTOBAHN_TYPES_END = AUTOBAHN_LANES + LANES_TYPES,

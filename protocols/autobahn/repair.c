@@ -134,17 +134,24 @@ autobahn_fetch(struct autobahn *r, struct outbox *out)
 	if (first > slot_max(r) || !fetch_is_due(&r->fetcher, &r->want))
 		return;
 	replica_set holders = column_at_least(commits_of_peers(r), first);
-	replica_set to = replica_bit(fetch_ask(&r->fetcher, &r->want, holders, r->tick));
-	const struct draft draft = {
-	    .type = AUTOBAHN_FETCH, .flags = SEND_FREE, .view = question_address(to), .seq = first};
-	member_send(&r->me, to, &draft, out);
+	uint16_t peer = fetch_ask(&r->fetcher, &r->want, holders, r->tick);
+	const struct draft draft = {.type = AUTOBAHN_FETCH,
+	    .flags = SEND_FREE,
+	    .view = question_stamp(&r->fetcher, peer),
+	    .seq = first};
+	member_send(&r->me, replica_bit(peer), &draft, out);
 }
 
 void
 autobahn_on_fetch(struct autobahn *r, const struct message_header *h)
 {
-	r->peers[h->sender].serve_next = h->seq;
-	r->peers[h->sender].serve_end = h->seq + FETCH_SLOTS;
+	struct autobahn_peer *peer = &r->peers[h->sender];
+	bool is_new = question_is_new(&r->fetcher, h->sender, h->view);
+	if (!is_new && peer->serves_new && set_has(r->serving, h->sender))
+		return;
+	peer->serves_new = is_new;
+	peer->serve_next = h->seq;
+	peer->serve_end = h->seq + FETCH_SLOTS;
 	r->serving |= replica_bit(h->sender);
 }
 
@@ -155,7 +162,7 @@ autobahn_serve(struct autobahn *r, struct outbox *out)
 	struct autobahn_peer *peer = &r->peers[index];
 	const struct value *v = decided_at(r, peer->serve_next);
 	if (v != NULL && peer->serve_next++ < peer->serve_end &&
-	    fetch_serve(&r->fetcher, index, v->size))
+	    fetch_serve(&r->fetcher, index, v->size, peer->serves_new))
 		autobahn_value_send(r, AUTOBAHN_COMMIT, v, replica_bit(index), out);
 	else
 		r->serving &= ~replica_bit(index);

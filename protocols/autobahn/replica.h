@@ -74,14 +74,15 @@ struct instance {
 
 struct autobahn_peer {
 	uint64_t committed;
-	struct question_numbers numbers; /* of its STATUS messages */
-	uint64_t tick;			 /* at its last STATUS */
-	uint64_t heard_ns;		 /* its last STATUS that made it present */
-	uint64_t trusted_ns;		 /* its last sign of life, for the lenient detector */
+	struct replay_numbers numbers; /* of its STATUS messages */
+	uint64_t tick;		       /* at its last STATUS */
+	uint64_t heard_ns;	       /* its last STATUS that made it present */
+	uint64_t trusted_ns;	       /* its last sign of life, for the lenient detector */
 	struct gaps gaps;
 	uint64_t floor;	     /* by its FLOOR; 0: it has not answered */
 	uint64_t serve_next; /* slots that it fetches */
 	uint64_t serve_end;
+	bool serves_new;	       /* that FETCH is no replay */
 	uint64_t slot_ns;	       /* the mean time of the slots that it leads first */
 	uint64_t excess_ns;	       /* by how much they have lately exceeded the others' */
 	uint64_t slow_ns;	       /* until then it is skipped as a slow leader */

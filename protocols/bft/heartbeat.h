@@ -48,7 +48,7 @@ struct heartbeat {
 	uint64_t writing_ns;  /* the start of the first probe since the last sample; 0: none */
 	uint64_t sampled_ns;  /* when the last probe came back */
 	uint64_t number;      /* of the last own heartbeat */
-	struct question_numbers numbers[BFT_REPLICAS_MAX];
+	struct replay_numbers numbers[BFT_REPLICAS_MAX];
 	uint64_t newest_until_ns[BFT_REPLICAS_MAX]; /* until then its old numbers are ignored */
 	uint64_t heard_ns[BFT_REPLICAS_MAX];
 	uint64_t seen_ns[BFT_REPLICAS_MAX]; /* the last heartbeat, even an ignored one */

@@ -2,29 +2,9 @@
 /* See questions.h. */
 #include "protocols/bft/questions.h"
 
-#include "engine/api/batch.h"
 #include "engine/base/random.h"
 
 enum { ANSWERS_PER_TIMEOUT = 64 }; /* of each share */
-
-bool
-question_is_newest(struct question_numbers *seen, const struct member *me, uint64_t number)
-{
-	bool ahead = number > me->wall_us + BATCH_TIME_AHEAD_US;
-	if (number > seen->highest) {
-		if (!ahead || seen->jump == 0) {
-			seen->jump = ahead ? number : 0;
-			seen->before = seen->highest;
-		}
-		seen->highest = number;
-		return true;
-	}
-	if (ahead || number + BATCH_TIME_AHEAD_US < me->wall_us || number <= seen->before ||
-	    number >= seen->jump)
-		return false;
-	seen->before = number;
-	return true;
-}
 
 bool
 question_admit(struct question_share *s, const struct member *me, struct question q)
@@ -57,10 +37,10 @@ question_relays(const struct member *me, uint64_t turn)
 }
 
 void
-question_fetch(const struct member *me, uint16_t peer, struct word word, struct outbox *out)
+question_fetch(struct fetcher *f, uint16_t peer, struct word word, struct outbox *out)
 {
-	word.view |= question_address(replica_bit(peer));
-	member_say(me, replica_bit(peer), &word, out);
+	word.view = question_stamp(f, peer);
+	member_say(f->me, replica_bit(peer), &word, out);
 }
 
 bool
@@ -68,7 +48,8 @@ question_serve(
     struct fetcher *f, const struct message_header *fetch, struct draft answer, struct outbox *out)
 {
 	if (!question_is_for(f->me, fetch->view) ||
-	    !fetch_serve(f, fetch->sender, answer.body_size))
+	    !fetch_serve(
+		f, fetch->sender, answer.body_size, question_is_new(f, fetch->sender, fetch->view)))
 		return false;
 	answer.proof = PROVEN_BY(PROOF_NONE);
 	answer.view = f->me->view;

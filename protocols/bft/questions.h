@@ -2,12 +2,13 @@
 /*
  * Each replica has a limited share of a peer's answers. A message is authentic to all replicas and
  * for ever, so a liar could use up that share by replays. Therefore a message for one replica names
- * it, and a question to several is numbered: one newer than all before has a share of its own.
- * Release 0.2.0 sends zero for both, and ignores them. Pure; any core.
+ * it, and questions are numbered: new ones have a share of their own. Older releases may send zero
+ * for both, and ignore them. Pure; any core.
  */
 #ifndef OSKR_PROTOCOLS_BFT_QUESTIONS_H
 #define OSKR_PROTOCOLS_BFT_QUESTIONS_H
 
+#include "engine/api/batch.h"
 #include "protocols/common/fetch.h"
 #include "protocols/common/numbers.h"
 
@@ -19,6 +20,12 @@ static inline uint64_t
 question_address(replica_set to)
 {
 	return ((uint64_t)set_first(to) + 1) << QUESTION_ADDRESS_SHIFT;
+}
+
+static inline uint64_t
+question_unaddressed(uint64_t field)
+{
+	return field & ((UINT64_C(1) << QUESTION_ADDRESS_SHIFT) - 1);
 }
 
 static inline bool
@@ -42,19 +49,33 @@ question_number(const struct member *me, uint64_t *last)
  */
 enum { QUESTION_ADVANCING = 2 };
 
-/* The numbers that one peer has used. Zero at first. */
-struct question_numbers {
-	uint64_t highest;
-	uint64_t jump;	 /* the first that was ahead of this host's clock; 0: the highest was not */
-	uint64_t before; /* the highest below `jump` */
-};
+static inline struct replay_clock
+question_clock(const struct member *me)
+{
+	return (struct replay_clock){.now = me->wall_us, .skew = BATCH_TIME_AHEAD_US};
+}
 
-/*
- * Is the number new, and so no replay? It is if it exceeds all before. It also is if it shows this
- * host's time, and the peer has jumped over it: that peer's clock was ahead and has been corrected.
- * That ends at the first wrong time that it showed. True at most once for each number.
- */
-bool question_is_newest(struct question_numbers *seen, const struct member *me, uint64_t number);
+/* Has the peer used no later number? See replay_is_newest(). */
+static inline bool
+question_is_newest(struct replay_numbers *seen, const struct member *me, uint64_t number)
+{
+	return replay_is_newest(seen, question_clock(me), number);
+}
+
+/* A header field for a FETCH: the address of `peer`, and a new number. */
+static inline uint64_t
+question_stamp(struct fetcher *f, uint16_t peer)
+{
+	return question_address(replica_bit(peer)) | question_number(f->me, &f->number);
+}
+
+/* Is the FETCH with this field no replay? Call it once, if question_is_for() this replica. */
+static inline bool
+question_is_new(struct fetcher *f, uint16_t peer, uint64_t stamp)
+{
+	return replay_is_new(
+	    &f->peers[peer].window, question_clock(f->me), question_unaddressed(stamp));
+}
 
 /* One peer's share of the answers to STATUS messages. Zero at first. */
 struct question_share {
@@ -79,8 +100,8 @@ bool question_admit(struct question_share *s, const struct member *me, struct qu
  */
 replica_set question_relays(const struct member *me, uint64_t turn);
 
-/* Asks `peer` for a slot's batch by its digest. The address goes into word.view. */
-void question_fetch(const struct member *me, uint16_t peer, struct word word, struct outbox *out);
+/* Asks `peer` for a slot's batch by its digest. word.view becomes a question_stamp(). */
+void question_fetch(struct fetcher *f, uint16_t peer, struct word word, struct outbox *out);
 
 /* Answers that with the type and body of `answer`. False: it is misaddressed or over budget. */
 bool question_serve(

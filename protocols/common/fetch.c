@@ -109,10 +109,10 @@ fetch_budget_take(struct fetch_budget *b, const struct member *me, uint32_t most
 }
 
 bool
-fetch_serve(struct fetcher *f, uint16_t peer, uint32_t size)
+fetch_serve(struct fetcher *f, uint16_t peer, uint32_t size, bool is_new)
 {
 	check(peer < f->me->config.replicas_count);
-	struct fetch_budget *b = &f->budgets[peer];
+	struct fetch_budget *b = &f->peers[peer].budgets[is_new];
 	if (!fetch_budget_take(b, f->me, f->answers_max) ||
 	    b->size >= max_u64(FETCH_SIZE_MIN, period_ns(f->me) / SERVE_BYTE_NS))
 		return false;

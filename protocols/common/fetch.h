@@ -12,8 +12,8 @@
  * correct one is asked within f + 1 tries, and any replica within 2n, whatever the holders are.
  * Do not zero a want on an event that a liar can repeat: use fetch_hasten().
  *
- * Serving. Call fetch_serve() before each answer. The request must be authentic and name its
- * receiver (bft/questions.h), or a liar can spend another replica's budget.
+ * Serving. Call fetch_serve() before each answer. The request must be authentic and have a
+ * question_stamp() (bft/questions.h), or a liar can spend another replica's budget.
  *
  * Only liveness depends on any of this. A machine embeds one struct fetcher for each kind of data;
  * one core. No call takes more than O(n).
@@ -21,6 +21,7 @@
 #ifndef OSKR_PROTOCOLS_COMMON_FETCH_H
 #define OSKR_PROTOCOLS_COMMON_FETCH_H
 
+#include "engine/base/replay.h"
 #include "protocols/common/member.h"
 
 enum {
@@ -47,15 +48,21 @@ struct fetch_budget {
 	uint32_t count;
 };
 
+struct fetch_peer {
+	struct replay_window window;
+	struct fetch_budget budgets[2]; /* for requests that may be replays, and for new ones */
+};
+
 struct fetcher {
 	const struct member *me;
 	replica_set unhelpful; /* holders that have let a wait run out */
+	uint64_t number;       /* of the last request */
 	uint32_t answers_max;
 	uint16_t served_last;
-	struct fetch_budget budgets[BFT_REPLICAS_MAX];
+	struct fetch_peer peers[BFT_REPLICAS_MAX];
 };
 
-/* `me` stays with *f. Each peer is served at most `answers_max` messages per period. */
+/* `me` stays with *f. Each of a peer's budgets has `answers_max` messages per period. */
 void fetch_init(struct fetcher *f, const struct member *me, uint32_t answers_max);
 
 /*
@@ -96,7 +103,7 @@ fetch_is_exhausted(const struct fetch_want *w)
  * True: `size` bytes may go to `peer`, and are charged. The last answer of a period may exceed the
  * budget, so no item is too large. Drop a refused request: its sender asks again.
  */
-bool fetch_serve(struct fetcher *f, uint16_t peer, uint32_t size);
+bool fetch_serve(struct fetcher *f, uint16_t peer, uint32_t size, bool is_new);
 
 /* Of the peers that are owed answers (not 0), the one to serve in this step: round robin. */
 uint16_t fetch_next_served(struct fetcher *f, replica_set owed);

@@ -40,10 +40,10 @@ enum minbft_type {
 	MINBFT_STABLE,			/* body: a certificate, and its struct covered */
 	MINBFT_STATUS,			/* body: struct status_body ... */
 	MINBFT_LOG,			/* body: struct said[] */
-	MINBFT_FETCH,			/* digest: of the wanted PREPARE's body, at slot seq */
-	MINBFT_BODY,			/* likewise, with it */
-	MINBFT_SYNCED,			/* to oneself: the own messages up to seq are on disk */
-	MINBFT_HEARTBEAT,		/* bft/heartbeat.h; here only to compare disks */
+	MINBFT_FETCH,	  /* digest: of the PREPARE's body at seq; view: a question_stamp() */
+	MINBFT_BODY,	  /* likewise, with it */
+	MINBFT_SYNCED,	  /* to oneself: the own messages up to seq are on disk */
+	MINBFT_HEARTBEAT, /* bft/heartbeat.h; here only to compare disks */
 	/* body: a STABLE's digest and body. It is held for the question_address() in `view`. */
 	MINBFT_OFFER,
 	MINBFT_TYPES_END,

@@ -86,8 +86,8 @@ bodies_fetch(struct minbft *r, bool again, struct outbox *out)
 		if (digest_is_zero(s->wanted32) || minbft_log_body(r, s, s->wanted32) != NULL ||
 		    (s->want.tries != 0 && !again) || !fetch_is_due(&r->fetcher, &s->want))
 			continue;
-		question_fetch(&r->me, fetch_ask(&r->fetcher, &s->want, holders, seq),
-		    (struct word){MINBFT_FETCH, r->me.view, seq, s->wanted32}, out);
+		question_fetch(&r->fetcher, fetch_ask(&r->fetcher, &s->want, holders, seq),
+		    (struct word){MINBFT_FETCH, 0, seq, s->wanted32}, out);
 		r->figures.fetches++;
 		count++;
 	}

@@ -20,9 +20,9 @@ enum mysticeti_type {
 	 * distance says how many rounds back that replica's cited block lies; 0: none is cited.
 	 */
 	MYSTICETI_BLOCK = BFT_TYPES_END,
-	MYSTICETI_FETCH,   /* struct mysticeti_fetch; view: the round */
-	MYSTICETI_STATUS,  /* struct mysticeti_status; view: the sender's last round; seq: its time
-			    */
+	MYSTICETI_FETCH, /* struct mysticeti_fetch; view: the round; seq: a question_stamp() */
+	/* struct mysticeti_status; view: the sender's last round; seq: its address and its time */
+	MYSTICETI_STATUS,
 	MYSTICETI_FLOOR,   /* seq: a nonce; view: the sender has signed no later round */
 	MYSTICETI_SYNCED,  /* to oneself: its block `view` and fetched state `seq` are on disk */
 	MYSTICETI_RECEIPT, /* to a client, for INTAKE_PROBE; seq: the request's timestamp */

@@ -31,6 +31,13 @@ transit_ticks(const struct mysticeti *r)
 	return IDLE_TICKS - 1 + 2 * r->repair.round_ticks;
 }
 
+/* A HAVE echoes this, and so names its receiver. */
+static uint64_t
+status_number(const struct mysticeti *r)
+{
+	return question_address(replica_bit(r->me.config.self)) | r->me.wall_us;
+}
+
 static void
 status_send(const struct mysticeti *r, replica_set to, struct outbox *out)
 {
@@ -44,7 +51,7 @@ status_send(const struct mysticeti *r, replica_set to, struct outbox *out)
 	    .flags = SEND_FREE,
 	    .body_size = sizeof(status),
 	    .view = r->dag.authors[r->me.config.self].latest,
-	    .seq = r->me.wall_us,
+	    .seq = status_number(r),
 	    .body = &status};
 	if (to != 0)
 		member_send(&r->me, to, &draft, out);
@@ -90,6 +97,7 @@ fetch_send(struct mysticeti *r, struct dag_ref ref, uint16_t peer, struct outbox
 	    .flags = SEND_FREE,
 	    .body_size = sizeof(fetch),
 	    .view = ref.round,
+	    .seq = question_stamp(&r->fetcher, peer),
 	    .body = &fetch};
 	member_send(&r->me, replica_bit(peer), &draft, out);
 	r->figures.fetches++;
@@ -108,7 +116,9 @@ mysticeti_on_fetch(struct mysticeti *r, const struct message *m, struct outbox *
 	const struct dag_block *b = digest_is_zero(fetch.digest32)
 					? dag_first(&r->dag, ref.round, ref.author)
 					: dag_find(&r->dag, ref);
-	if (b == NULL || b->unsynced || !fetch_serve(&r->fetcher, h->sender, b->message->size))
+	if (b == NULL || b->unsynced ||
+	    !fetch_serve(&r->fetcher, h->sender, b->message->size,
+		question_is_new(&r->fetcher, h->sender, h->seq)))
 		return;
 	struct send *s = outbox_send(out, replica_bit(h->sender));
 	outbox_relay(out, s, b->message);
@@ -463,7 +473,7 @@ haves_owe(struct mysticeti *r, const struct message_header *status, uint64_t slo
 {
 	struct peer *peer = &r->peers[status->sender];
 	bool behind = slot < r->order.cursor.slot;
-	bool newest = status->seq == peer->share.number;
+	bool newest = question_unaddressed(status->seq) == peer->share.number;
 	if (newest && (slot != peer->slot || peer->lag_tick == 0)) {
 		peer->slot = slot;
 		peer->lag_tick = behind ? r->repair.ticks + transit_ticks(r) : 0;
@@ -536,7 +546,7 @@ mysticeti_on_have(struct mysticeti *r, const struct message *m)
 	struct dag *d = &r->dag;
 	const struct message_header *h = m->header;
 	/* A replayed one may name a block that its sender has lost since. */
-	bool fresh = r->me.wall_us - h->seq <= 2 * retry_ns(r) * MYSTICETI_TICKS / 1000;
+	bool fresh = status_number(r) - h->seq <= 2 * retry_ns(r) * MYSTICETI_TICKS / 1000;
 	if (!fresh)
 		return;
 	for (uint32_t i = 0; i < d->n; i++) {
@@ -624,7 +634,11 @@ mysticeti_on_status(struct mysticeti *r, const struct message *m, struct outbox 
 	struct dag_ref last = {h->view, h->sender, NULL};
 	struct mysticeti_status status;
 	memcpy(&status, m->body, sizeof(status));
-	if (!question_admit(&peer->share, &r->me, (struct question){.number = h->seq}))
+	/* Earlier releases give no address. */
+	uint64_t address = h->seq >> QUESTION_ADDRESS_SHIFT;
+	if ((address != 0 && address != h->sender + 1U) ||
+	    !question_admit(
+		&peer->share, &r->me, (struct question){.number = question_unaddressed(h->seq)}))
 		return;
 	peer->round = max_u64(peer->round, h->view);
 	goal_raise(r, h, &status);

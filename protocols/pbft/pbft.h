@@ -37,7 +37,7 @@ enum pbft_type {
 	PBFT_VIEW_CHANGE,		  /* struct view_change_head ...: see decide.h */
 	PBFT_NEW_VIEW,			  /* struct new_view_head ...: see decide.h */
 	PBFT_STATUS,			  /* struct status_body: see replica.h */
-	PBFT_FETCH,	/* no body; digest: of the batch at seq; view: has a question_address() */
+	PBFT_FETCH,	/* no body; digest: of the batch at seq; view: a question_stamp() */
 	PBFT_BATCH,	/* body: the batch; no proof: its digest was asked for */
 	PBFT_DECIDED,	/* no body; digest: of the batch committed at seq; f + 1 are proof */
 	PBFT_LIFE,	/* no body; seq: its sender's life. Signed: see bft/lives.h */

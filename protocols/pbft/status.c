@@ -70,8 +70,8 @@ status_fetch(struct pbft *r, struct slot *s, struct outbox *out)
 	 */
 	if (s->accepted && !digest_equal(s->digest32, digest32))
 		likely = holders_of(r, s, digest32) & ~replica_bit(replica_primary(r, s->view));
-	question_fetch(&r->me, fetch_ask(&r->fetcher, &s->want, likely, s->seq),
-	    (struct word){PBFT_FETCH, r->me.view, s->seq, digest32}, out);
+	question_fetch(&r->fetcher, fetch_ask(&r->fetcher, &s->want, likely, s->seq),
+	    (struct word){PBFT_FETCH, 0, s->seq, digest32}, out);
 	r->figures.fetches++;
 }
 

@@ -60,8 +60,8 @@ enter_fetch(struct zyzzyva *r, struct outbox *out)
 		return;
 	replica_set holders =
 	    p->certified ? signers_possible(p->proof.head.signers) : member_others(&r->me);
-	question_fetch(&r->me, fetch_ask(&r->fetcher, &s->want, holders, p->at),
-	    (struct word){ZYZZYVA_FETCH, r->me.view, p->at, p->at32}, out);
+	question_fetch(&r->fetcher, fetch_ask(&r->fetcher, &s->want, holders, p->at),
+	    (struct word){ZYZZYVA_FETCH, 0, p->at, p->at32}, out);
 	r->figures.fetches++;
 	/* Everybody has been asked in vain: see members_choose() in leave.c. */
 	if (++p->fetches == r->me.config.replicas_count && p->holder != DECIDE_NOBODY)
@@ -85,7 +85,7 @@ fetch_ahead(struct zyzzyva *r, uint16_t peer, struct outbox *out)
 	for (uint32_t i = 0;
 	     i < AHEAD_PER_BODY && p->ahead > floor + 1 && p->at - p->ahead < AHEAD_MAX; i++) {
 		question_fetch(
-		    &r->me, peer, (struct word){ZYZZYVA_FETCH, r->me.view, --p->ahead, NULL}, out);
+		    &r->fetcher, peer, (struct word){ZYZZYVA_FETCH, 0, --p->ahead, NULL}, out);
 		r->figures.fetches++;
 	}
 }

@@ -87,8 +87,8 @@ struct peer {
 	struct status_body status; /* the last, of `status_view` */
 	uint64_t status_view;
 	struct question_share share;
-	struct question_numbers status_numbers;
-	struct question_numbers vouch_numbers;
+	struct replay_numbers status_numbers;
+	struct replay_numbers vouch_numbers;
 	uint64_t answer_seq; /* next slot of the answer under way; 0: none */
 	uint64_t answer_end;
 	uint64_t hole_end; /* what FILL-HOLEs have brought it since hole_ns lies below */

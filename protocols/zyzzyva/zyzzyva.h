@@ -68,7 +68,7 @@ enum zyzzyva_type {
 	ZYZZYVA_STATUS,	      /* body: status_body; seq: a question_number(), or in an answer a
 				 question_address() */
 	ZYZZYVA_FETCH,	      /* no body; digest: of the wanted ORDER-REQ's body, at seq; zero: the
-				 receiver's own. The view has a question_address() */
+				 receiver's own. view: a question_stamp() */
 	ZYZZYVA_BODY,	      /* body: as in its ORDER-REQ; no proof: its digest was asked for */
 	ZYZZYVA_LIFE,	      /* no body; seq: its sender's life. Signed: see bft/lives.h */
 	ZYZZYVA_HEARTBEAT,    /* see bft/heartbeat.h */

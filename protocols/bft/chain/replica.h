@@ -87,6 +87,7 @@ struct peer {
 	uint64_t heard_tick; /* the own tick at its last STATUS, proposal or TIMEOUT */
 	struct question_share share;
 	bool refused;	      /* a STATUS, since the last that was admitted */
+	bool serves_new;      /* the FETCH that is being answered is no replay */
 	uint64_t serve_floor; /* heights of the blocks that it fetches: above this */
 	uint32_t serve_left;  /* blocks; 0: none */
 	uint8_t serve32[32];  /* the next */

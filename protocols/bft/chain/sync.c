@@ -314,14 +314,14 @@ sync_on_certificate(struct chain *r, const struct message *m, struct outbox *out
 static void
 want_ask(struct chain *r, struct want *w, struct outbox *out)
 {
-	replica_set ask = replica_bit(fetch_ask(&r->fetcher, &w->fetch, w->signers, 0));
+	uint16_t peer = fetch_ask(&r->fetcher, &w->fetch, w->signers, 0);
 	struct word word = {
 	    .type = CHAIN_FETCH,
 	    .view = w->height > r->committed ? r->committed : w->height - 1,
-	    .seq = question_address(ask) | w->height,
+	    .seq = question_stamp(&r->fetcher, peer),
 	    .digest32 = w->digest32,
 	};
-	member_say(&r->me, ask, &word, out);
+	member_say(&r->me, replica_bit(peer), &word, out);
 	out->sends[out->sends_count - 1].flags |= SEND_FREE;
 }
 
@@ -441,6 +441,10 @@ sync_on_fetch(struct chain *r, const struct message *m)
 	const struct block *b = tree_find(&r->tree, h->digest);
 	if (b == NULL || b->unproven || !question_is_for(&r->me, h->seq))
 		return;
+	bool is_new = question_is_new(&r->fetcher, h->sender, h->seq);
+	if (!is_new && p->serves_new && set_has(r->serving, h->sender))
+		return;
+	p->serves_new = is_new;
 	p->serve_left = BLOCKS_PER_FETCH;
 	p->serve_floor = h->view;
 	memcpy(p->serve32, h->digest, sizeof(p->serve32));
@@ -454,7 +458,7 @@ block_answer(struct chain *r, uint16_t peer, struct outbox *out)
 	struct peer *p = &r->peers[peer];
 	const struct block *b = tree_find(&r->tree, p->serve32);
 	if (b == NULL || b->unproven || p->serve_left == 0 || b->height <= p->serve_floor ||
-	    !fetch_serve(&r->fetcher, peer, b->body_size)) {
+	    !fetch_serve(&r->fetcher, peer, b->body_size, p->serves_new)) {
 		r->serving &= ~replica_bit(peer);
 		return;
 	}

@@ -29,9 +29,8 @@ enum chain_type {
 	CHAIN_STATUS,	    /* struct chain_status; seq: its sender recovers, and needs a QC of
 				  this view or a later one; 0: it needs none */
 	CHAIN_CERTIFICATE,  /* struct certificate_head, signatures of its QC, TC */
-	CHAIN_FETCH,	    /* no body; digest: of the wanted block, at height seq, which has a
-			       question_address(); view: the height from which on down its
-			       sender needs no ancestors */
+	CHAIN_FETCH,	    /* no body; digest: of the wanted block; seq: a question_stamp(); view:
+			       the height from which on down its sender needs no ancestors */
 	CHAIN_BLOCK,	    /* body: as in its PROPOSAL; no proof: its digest was asked for */
 	CHAIN_HEARTBEAT,    /* see bft/heartbeat.h */
 	CHAIN_FINALIZATION, /* body: a QC of final votes, see finality.c */

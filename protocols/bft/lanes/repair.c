@@ -130,14 +130,14 @@ position_fetch(struct lanes *l, struct data_lane *lane, uint64_t position, struc
 	bool due = fetch_is_due(&l->fetcher, &p->want);
 	if (due) {
 		replica_set holders = lane->ahead | (needed ? lane->dissenters : 0);
-		replica_set to = replica_bit(fetch_ask(&l->fetcher, &p->want,
-		    holders != 0 ? holders : l->me->everybody, position + lane->author));
+		uint16_t peer = fetch_ask(&l->fetcher, &p->want,
+		    holders != 0 ? holders : l->me->everybody, position + lane->author);
 		const struct draft draft = {.type = l->type + LANES_FETCH,
 		    .flags = SEND_FREE,
-		    .view = question_address(to) | lane->author,
-		    .seq = position,
+		    .view = question_stamp(&l->fetcher, peer),
+		    .seq = (uint64_t)lane->author << LANES_FETCH_SHIFT | position,
 		    .digest32 = needed ? lane->needed.digest32 : NULL};
-		member_send(l->me, to, &draft, out);
+		member_send(l->me, replica_bit(peer), &draft, out);
 		l->figures.asked++;
 	}
 	l->sweep_ns = min_u64(l->sweep_ns, fetch_due_ns(&l->fetcher, &p->want));
@@ -178,14 +178,15 @@ answers(const struct message_header *batch, const struct message_header *fetch)
 static const struct message_header *
 batch_find(const struct lanes *l, const struct message_header *fetch)
 {
-	const struct data_lane *lane = &l->of[(uint16_t)fetch->view];
-	if (is_in_window(l, lane, fetch->seq)) {
-		const struct lanes_place *p = place_at(l, lane, fetch->seq);
+	const struct data_lane *lane = &l->of[fetch->seq >> LANES_FETCH_SHIFT];
+	uint64_t position = fetch->seq % (UINT64_C(1) << LANES_FETCH_SHIFT);
+	if (is_in_window(l, lane, position)) {
+		const struct lanes_place *p = place_at(l, lane, position);
 		return answers(p->chosen, fetch) ? p->chosen : p->held;
 	}
-	for (uint64_t seq = l->end.seq; fetch->seq <= lane->cursor && seq > l->pruned; seq--) {
+	for (uint64_t seq = l->end.seq; position <= lane->cursor && seq > l->pruned; seq--) {
 		const struct lanes_entry *entry = entry_at(l, seq);
-		if (entry->lane == lane->author && entry->position == fetch->seq)
+		if (entry->lane == lane->author && entry->position == position)
 			return entry->batch;
 	}
 	return NULL;
@@ -196,7 +197,8 @@ lanes_on_fetch(struct lanes *l, const struct message_header *h, struct outbox *o
 {
 	const struct message_header *batch =
 	    question_is_for(l->me, h->view) ? batch_find(l, h) : NULL;
-	if (!answers(batch, h) || !fetch_serve(&l->fetcher, h->sender, batch->size))
+	if (!answers(batch, h) || !fetch_serve(&l->fetcher, h->sender, batch->size,
+				      question_is_new(&l->fetcher, h->sender, h->view)))
 		return;
 	struct send *send = outbox_send(out, replica_bit(h->sender));
 	outbox_relay(out, send, batch);

@@ -16,11 +16,13 @@ enum lanes_type {
 	LANES_VOTE,  /* tips: the highest batches that the sender holds with their ancestors */
 	LANES_POLL,  /* the tips of a proposal that the sender lacks; seq: a nonce */
 	LANES_HAVE,  /* those of them that the sender has on disk; seq: that nonce */
-	/* view: the lane and a question_address(); seq: a position; digest: zero for any batch */
+	/* view: a question_stamp(); seq: a lane and a position; digest: zero for any batch */
 	LANES_FETCH,
 	LANES_RECEIPT, /* to a client: see bft/intake.h */
 	LANES_TYPES,
 };
+
+enum { LANES_FETCH_SHIFT = 56 }; /* of the lane in a FETCH's seq */
 
 enum {
 	LANES_BATCH_AT = 32,

@@ -331,6 +331,48 @@ source_bounds_what_waits_and_what_is_held(void)
 	world_close();
 }
 
+/* The first fetch is served, and those that are admitted after it wait. */
+static void
+replays_yield_to_new_fetches(void)
+{
+	static const struct {
+		uint64_t at_ms, number;
+		bool admitted;
+	} rows[] = {{0, 7, true}, {0, TRANSFER_DATED_MIN + 100, true},
+	    {0, TRANSFER_DATED_MIN + 100, false}, {0, TRANSFER_DATED_MIN + 37, true},
+	    {0, TRANSFER_DATED_MIN + 36, false}, {0, TRANSFER_DATED_MIN + 101, true},
+	    {0, TRANSFER_DATED_MIN + 100, false}, {2999, 8, false}, {3000, 8, true},
+	    {3000, TRANSFER_DATED_MIN, true}};
+	world_open(GBIT, 1);
+	fetch_from(1, 1, 7);
+	uint64_t begun_ns = w.now_ns;
+	for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+		uint32_t before = w.transfers[0].queued_count;
+		w.now_ns = begun_ns + rows[i].at_ms * MS;
+		fetch_from(1, 1, rows[i].number);
+		CU_ASSERT_EQUAL(w.transfers[0].queued_count, before + rows[i].admitted);
+	}
+	world_close();
+}
+
+/* A liar has held back a fetch from the time when the asker's clock was an hour ahead. */
+static void
+future_fetch_locks_nobody_out(void)
+{
+	const uint64_t wall_us = UINT64_C(1800000000) * 1000000;
+	world_open(GBIT, 1);
+	struct transfer *source = &w.transfers[0];
+	transfer_date(source, wall_us);
+	fetch_from(1, 1, 7);
+	fetch_from(1, 1, (wall_us + UINT64_C(3600000000)) / TRANSFER_NUMBER_US);
+	uint32_t before = source->queued_count;
+	for (uint32_t copy = 0; copy < 2; copy++) {
+		fetch_from(1, 1, wall_us / TRANSFER_NUMBER_US);
+		CU_ASSERT_EQUAL(source->queued_count, before + 1);
+	}
+	world_close();
+}
+
 /* Milliseconds for a transfer among 128 replicas, of which the first 64 fall silent at a time. */
 static uint64_t
 crowd_transfer_ms(const char *network, uint64_t silent_ns)
@@ -406,6 +448,8 @@ signed_messages_name_both_replicas(void)
 }
 
 static const struct unit_story stories[] = {
+    {"replays yield to new fetches", replays_yield_to_new_fetches},
+    {"a future fetch locks nobody out", future_fetch_locks_nobody_out},
     {"signed messages name both replicas", signed_messages_name_both_replicas},
     {"half of a gigabit is used", half_of_a_gigabit_is_used},
     {"the deep queue of a slow link stays short", deep_queue_of_a_slow_link_stays_short},

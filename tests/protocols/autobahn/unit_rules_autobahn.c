@@ -527,7 +527,10 @@ promised_batch_outlasts_a_power_cut(void)
 	tip_give(1, LANES_POLL, tip(1, 'a'));
 	CU_ASSERT(rig.sent[AUTOBAHN_LANES + LANES_HAVE].header.size != 0);
 	power_cut();
-	give(1, (struct draft){.type = AUTOBAHN_LANES + LANES_FETCH, .view = LIAR, .seq = 1}, 'a');
+	give(1,
+	    (struct draft){.type = AUTOBAHN_LANES + LANES_FETCH,
+		.seq = (uint64_t)LIAR << LANES_FETCH_SHIFT | 1},
+	    'a');
 	return rig.sent[AUTOBAHN_LANES + LANES_BATCH].header.digest[0] == 'a';
 }
 

@@ -123,7 +123,7 @@ flood(uint16_t peer, uint32_t size)
 {
 	uint32_t served = 0;
 	for (uint32_t i = 0; i < 1000; i++)
-		served += fetch_serve(&fetcher, peer, size);
+		served += fetch_serve(&fetcher, peer, size, false);
 	return served;
 }
 
@@ -136,6 +136,7 @@ each_peer_has_a_budget(void)
 	CU_ASSERT_EQUAL(flood(3, 32 * MIB), 1);
 	me.now_ns += TIMEOUT_NS / FETCH_PERIODS - 1;
 	CU_ASSERT_EQUAL(flood(0, 1), 0);
+	CU_ASSERT(fetch_serve(&fetcher, 0, 1, true));
 	me.now_ns++;
 	CU_ASSERT_EQUAL(flood(0, 1), FETCH_ANSWERS);
 	me.now_ns = me.config.view_timeout_ns = 3200ULL * MS;

@@ -495,6 +495,8 @@ a_commit_spreads_without_a_round(void)
 	have.header.sender = 1;
 	stuck_start("a:abd b:abc c:abc d:abd D:abc");
 	CU_ASSERT_STRING_EQUAL(rig.log, "");
+	CU_ASSERT(give(have, false) && sweep() == 0); /* it answers another replica */
+	have.header.seq |= question_address(replica_bit(r->me.config.self));
 	CU_ASSERT(give(have, false));
 	CU_ASSERT(sweep() == MYSTICETI_FETCH);
 	CU_ASSERT(give(have, false) && sweep() == 0);

@@ -86,7 +86,9 @@ enum fault_kind {
 	FAULT_SLOW_BATCHES, /* requests (of any clients in `to`) delay messages by `amount` ns */
 	FAULT_BURSTS,	    /* messages are held until the next multiple of `amount` ns */
 	FAULT_FULL_LOAD,    /* all clients ask without a pause, until each has `amount` answers */
-	FAULT_MIRROR,	    /* liars repeat what `to` ask, and pass on the answers: lie_rerun.c */
+	FAULT_MIRROR,	    /* liars copy what `to` ask, garbled if `amount` is odd: lie_rerun.c */
+	FAULT_CHASE,	    /* liars put an old message behind each of `to` */
+	FAULT_REPLAY_FLOOD, /* likewise, and many before it */
 	/* One message: the amount-th of the link from `from` to `to`. */
 	FAULT_MESSAGE_LOST,
 	FAULT_MESSAGE_DUPLICATED,
@@ -269,7 +271,8 @@ fault_is_lie(enum fault_kind kind)
 {
 	return (kind >= FAULT_SILENT && kind <= FAULT_TWIN) ||
 	       (kind >= FAULT_CERTIFICATE && kind <= FAULT_INVENT) || kind == FAULT_RERUN ||
-	       kind == FAULT_HISTORY || kind == FAULT_PREEMPT || kind == FAULT_MIRROR;
+	       kind == FAULT_HISTORY || kind == FAULT_PREEMPT || kind == FAULT_MIRROR ||
+	       kind == FAULT_CHASE || kind == FAULT_REPLAY_FLOOD;
 }
 
 /* Replicas may lose all that they know. */

@@ -3,8 +3,11 @@
 #include "invariants.h"
 
 #include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
 
 #include "promise.h"
+#include "protocols/bft/questions.h"
 #include "protocols/common/wire.h"
 
 static bool
@@ -54,6 +57,50 @@ invariants_executing(struct sim_node *node, uint64_t position)
 		adoption_follow(node, position);
 }
 
+/*
+ * These say the same to every receiver, echo a nonce that cannot be guessed, or name their receiver
+ * in the body or digest. Add a type only if a liar gains nothing by obtaining it and passing it on.
+ */
+static bool
+may_be_passed_on(const struct sim_protocol *p, const char *type)
+{
+	static const char types[] =
+	    " ACCEPTED ACK BLOCK CERTIFICATE CHECKPOINT COMMIT COMPLAINT CONFIRM CUT DECIDED "
+	    "ENDORSE"
+	    " ENTERED FILL-HOLE FINALIZATION FINALIZE FLOOR HATE HEARTBEAT LANE-BATCH LANE-HAVE"
+	    " LANE-POLL LANE-VOTE LIFE NEW-VIEW NULLIFY ORDER-REQ POM PRE-PREPARE PREPARE PROPOSAL"
+	    " RECALL RELAY REQ-VIEW-CHANGE STABLE STATEMENT STATUS SYNC TIMEOUT VIEW-CHANGE"
+	    " VIEW-CONFIRM VIEW-START VOTE VOUCH WISH WITNESS ";
+	char word[32];
+	(void)snprintf(word, sizeof(word), " %s ", type);
+	return strstr(types, word) != NULL ||
+	       (strcmp(type, "FETCH") == 0 && strcmp(p->hooks->mode, "mysticeti") == 0);
+}
+
+/* A signature or a MAC vector holds at every replica, so a message for one must name it. */
+static void
+address_judge(struct sim_node *node, const struct send *send)
+{
+	struct sim *sim = node->sim;
+	const struct sim_protocol *p = &sim->config->protocol;
+	const struct message_header *h = send->header;
+	replica_set to = send->to & set_below(sim->replicas_count) & ~replica_bit(node->identity);
+	bool transfers = h->type == MESSAGE_FETCH || h->type == MESSAGE_BLOCKS;
+	if (set_count(to) != 1 || (to & sim->liars) != 0 || h->sender != node->identity ||
+	    h->proof <= PROOF_MAC || h->proof == PROOF_COUNTER ||
+	    (h->type < MESSAGE_PROTOCOL && !transfers))
+		return;
+	uint64_t address = set_first(to) + 1U;
+	const char *type = transfers ? "state transfer" : p->known->type_name(h->type);
+	uint32_t shift = TRANSFER_ADDRESS_SHIFT + (h->type == MESSAGE_BLOCKS ? 8 : 0);
+	bool named = transfers ? (uint8_t)(h->view >> shift) == address
+			       : h->view >> QUESTION_ADDRESS_SHIFT == address ||
+				     h->seq >> QUESTION_ADDRESS_SHIFT == address;
+	if (!named && !may_be_passed_on(p, type))
+		sim_fail(sim, "address: replica %u does not say that its %s is for replica %u",
+		    node->index, type, set_first(to));
+}
+
 /* Where one reply is an answer, it comes from a state with all that was answered before. */
 void
 invariants_sealed(struct sim_node *node, const struct send *send)
@@ -68,6 +115,9 @@ invariants_sealed(struct sim_node *node, const struct send *send)
 		answer_request(o, h);
 	if (sim->config->protocol.hooks->sealed != NULL)
 		sim->config->protocol.hooks->sealed(node, send);
+	if (sim->config->protocol.byzantine && sim->config->protocol.hooks->mode != NULL &&
+	    node->replica != NULL)
+		address_judge(node, send);
 	if (sim->config->protocol.byzantine || o->tentative)
 		return;
 	if (asks)

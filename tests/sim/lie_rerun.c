@@ -4,14 +4,16 @@
  * each type's sequence in its original order, several times per view timeout.
  * FAULT_PREEMPT: an old message arrives just before each new one of its sender and type, and may
  * use up the sender's share of answers.
- * FAULT_MIRROR: a liar sends a victim's question under its own name, garbled if the amount is odd,
- * and hands the victim the answer first. A signature does not say whom a message is for. See sim.h.
+ * FAULT_MIRROR: a liar sends a victim's question under its own name, and hands the victim the
+ * answer first. A signature does not say whom a message is for. FAULT_CHASE: a victim's previous
+ * message of a type arrives right behind each new one. FAULT_REPLAY_FLOOD: its first one does, and
+ * many copies of that arrive just before. See sim.h.
  */
 #include <stdlib.h>
 
 #include "sim.h"
 
-enum { PREEMPTS_PER_TIMEOUT = 64 };
+enum { PREEMPTS_PER_TIMEOUT = 64, FLOODS_PER_TIMEOUT = 64, FLOOD_COPIES = 256 };
 
 static void
 keep(struct packet **place, struct packet *packet)
@@ -154,6 +156,63 @@ lie_mirror(struct sim *sim, const struct sim_passage *passage)
 	}
 }
 
+/*
+ * No protocol is live if liars may fill its receive queue, so the copies leave room. They are
+ * rationed, because one that is answered in its own type would feed a storm.
+ */
+static void
+flood(struct sim *sim, const struct fault *f, struct sim_overheard *o, uint16_t to)
+{
+	if (sim->now_ns >= o->next_ns) {
+		o->next_ns = sim->now_ns + sim->options.view_timeout_ns;
+		o->floods = 0;
+	}
+	if (o->floods++ >= FLOODS_PER_TIMEOUT)
+		return;
+	const struct arrival copy = {.at_ns = sim->now_ns,
+	    .packet = o->packet,
+	    .from = set_first(f->from),
+	    .to = to,
+	    .yields = true};
+	if (sim->config->trace != NULL)
+		trace_message(sim, copy.from, to, o->packet, "old, many times");
+	o->packet->references += FLOOD_COPIES;
+	for (uint32_t i = 0; i < FLOOD_COPIES; i++)
+		network_post(&sim->network, &copy);
+}
+
+/* The liar overhears the message, and delivers it in the network's place. */
+void
+lie_chase(struct sim *sim, struct sim_passage *passage)
+{
+	const struct message_header *header = (const void *)passage->packet->data;
+	struct sim_reruns *r = &sim->reruns;
+	uint32_t n = sim->replicas_count;
+	for (uint32_t i = 0; i < sim->active_count && passage->to < n; i++) {
+		const struct fault *f = &sim->schedule.list[sim->active[i]];
+		if ((f->kind != FAULT_CHASE && f->kind != FAULT_REPLAY_FLOOD) ||
+		    f->type != header->type || !set_has(f->to, passage->from) ||
+		    set_has(sim->liars, passage->to))
+			continue;
+		if (r->overheard == NULL)
+			r->overheard = calloc((size_t)n * n, sizeof(*r->overheard));
+		check(r->overheard != NULL);
+		struct sim_overheard *o = &r->overheard[passage->from * n + passage->to];
+		if (o->packet != NULL) {
+			if (f->kind == FAULT_REPLAY_FLOOD)
+				flood(sim, f, o, passage->to);
+			passage->packet->references++;
+			o->packet->references++;
+			rush(sim, set_first(f->from), passage->to, passage->packet, "passed on");
+			rush(sim, set_first(f->from), passage->to, o->packet, "old");
+			passage->copies = 0;
+		}
+		if (o->packet == NULL || f->kind == FAULT_CHASE)
+			keep(&o->packet, passage->packet);
+		return;
+	}
+}
+
 void
 lie_preempt_restart(const struct sim_node *node)
 {
@@ -180,4 +239,8 @@ lie_rerun_free(struct sim *sim)
 	}
 	free(r->said);
 	free(r->mirrors);
+	for (uint32_t i = 0; r->overheard != NULL && i < sim->replicas_count * sim->replicas_count;
+	     i++)
+		keep(&r->overheard[i].packet, NULL);
+	free(r->overheard);
 }

@@ -25,6 +25,7 @@ struct arrival {
 	uint16_t from; /* nodes */
 	uint16_t to;
 	bool received; /* with --network: it has passed the receiver's downlink */
+	bool yields;   /* it is lost if the receive queue is half full */
 };
 
 struct network {

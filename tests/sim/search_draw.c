@@ -821,8 +821,8 @@ long_ending_draw(struct drawer *d)
 		search_batches_ending(d);
 	else if (chance(d, 15))
 		search_idle_ending(d);
-	else if (d->liars != 0 && d->sim->options.auth == AUTH_SIGN && chance(d, 25))
-		search_mirror_ending(d);
+	else if (d->liars != 0 && chance(d, d->sim->options.auth == AUTH_SIGN ? 30 : 12))
+		search_laggard_ending(d);
 	else
 		return false;
 	return true;
@@ -891,5 +891,5 @@ search_ending_draw(uint64_t seed, enum search_liars liars)
 	if (ending >= ENDING_DEPENDENCE && d->model->durable && chance(d, 25))
 		cut_add(d, CUT_RESTART, d->replicas);
 	if (liars == SEARCH_LIARS_GO_ON && d->sim->config->twins_rounds == 0)
-		search_mirror_draw(d);
+		search_copying_draw(d);
 }

@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Lies that keep messages well-formed, so that they pass the screening. See swarm_drawer.h. */
+#include <string.h>
+
 #include "search_moves.h"
 
 enum {
@@ -163,31 +165,60 @@ search_policy_move(struct drawer *d)
 }
 
 static void
-mirror_add(struct drawer *d, uint8_t type)
+copying_add(struct drawer *d, enum fault_kind kind, uint8_t type)
 {
-	lasting_add(d, (struct fault){.kind = FAULT_MIRROR,
+	lasting_add(d, (struct fault){.kind = kind,
 			   .from = d->liars,
 			   .to = d->replicas & ~d->liars,
 			   .type = type,
 			   .amount = below(d, 3) != 0});
 }
 
-void
-search_mirror_draw(struct drawer *d)
+/* One of the protocol's types, of those with FETCH in their name if it has any and `fetches`. */
+static uint8_t
+type_draw(struct drawer *d, bool fetches)
 {
-	enum { TYPES_COUNT = 20 }; /* of a protocol, about */
-	if (d->liars != 0 && d->sim->options.auth == AUTH_SIGN && chance(d, 40))
-		mirror_add(d, (uint8_t)(MESSAGE_PROTOCOL + below(d, TYPES_COUNT)));
+	const struct protocol_traits *known = d->sim->config->protocol.known;
+	uint32_t count = known->types_end - MESSAGE_PROTOCOL;
+	uint32_t first = (uint32_t)below(d, count);
+	for (uint32_t i = 0; i < count && fetches; i++) {
+		uint8_t type = (uint8_t)(MESSAGE_PROTOCOL + (first + i) % count);
+		const char *name = known->type_name(type);
+		if (name != NULL && strstr(name, "FETCH") != NULL)
+			return type;
+	}
+	return (uint8_t)(MESSAGE_PROTOCOL + first);
 }
 
 void
-search_mirror_ending(struct drawer *d)
+search_copying_draw(struct drawer *d)
+{
+	if (d->liars == 0)
+		return;
+	if (d->sim->options.auth == AUTH_SIGN && chance(d, 40))
+		copying_add(d, FAULT_MIRROR, type_draw(d, false));
+	else if (chance(d, 10))
+		copying_add(
+		    d, chance(d, 50) ? FAULT_CHASE : FAULT_REPLAY_FLOOD, type_draw(d, false));
+}
+
+void
+search_laggard_ending(struct drawer *d)
 {
 	replica_set laggard = one_of(d, d->replicas & ~d->liars);
 	search_earlier_faults_end(d);
-	step_now(d, 3);
-	mirror_add(d, MESSAGE_FETCH);
+	bool signs = d->sim->options.auth == AUTH_SIGN;
+	bool needs_state = chance(d, 50);
+	step_now(d, needs_state ? 3 : 2);
+	if (needs_state)
+		copying_add(d, signs && chance(d, 70) ? FAULT_MIRROR : FAULT_CHASE, MESSAGE_FETCH);
+	else
+		copying_add(d, FAULT_REPLAY_FLOOD, type_draw(d, chance(d, 70)));
 	add(d, (struct fault){.kind = FAULT_PARTITION, .from = laggard, .to = d->all});
+	if (!needs_state) {
+		wait_ns(d, below(d, 2 * d->timeout_ns));
+		return;
+	}
 	wait_for(d, CUE_LOADED);
 	wait_for(d, CUE_LOADED);
 }

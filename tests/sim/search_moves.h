@@ -71,9 +71,10 @@ void search_batches_ending(struct drawer *d);
 void search_clock_ending(struct drawer *d);
 /* search_lies.c: the liars take over a working cluster, and keep to one policy for good. */
 void search_policy_move(struct drawer *d);
-/* search_lies.c: liars copy the signed questions of some type; or those of a state transfer. */
-void search_mirror_draw(struct drawer *d);
-void search_mirror_ending(struct drawer *d);
+/* search_lies.c: liars copy or replay the messages of some type. */
+void search_copying_draw(struct drawer *d);
+/* search_lies.c: a replica falls behind, and liars copy or replay its fetches. */
+void search_laggard_ending(struct drawer *d);
 /* search_lies.c: disks, links or batches are slow, and the liars repeat the same few lies. */
 void search_obstruction_ending(struct drawer *d);
 /* Those lies, from the present step on. */

@@ -305,6 +305,8 @@ arrive(struct sim *sim)
 	sim_note(sim, sim->now_ns ^ a.packet->hash ^ (uint64_t)a.to << 56);
 	sim->report->delivered++;
 	uint32_t inbox_max = sim->around.inbox_max;
+	if (a.yields)
+		inbox_max = (inbox_max != 0 ? inbox_max : SIM_INBOX_MAX) / 2;
 	if (inbox_max != 0 && unit_of(node, a.packet)->inbox_count >= inbox_max)
 		packet_release(a.packet);
 	else

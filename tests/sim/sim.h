@@ -169,7 +169,7 @@ struct sim_passage {
 	uint16_t to;
 	struct packet *packet; /* may be replaced by another */
 	uint64_t later_ns;     /* added to its delay */
-	uint32_t copies;       /* 1; more: they come, too */
+	uint32_t copies;       /* 1; more: they come, too; 0: it is taken */
 };
 
 /* What a script does to a run: see scenario.h. */
@@ -318,15 +318,16 @@ struct sim_node {
 	bool disk_broken;	 /* by FAULT_BROKEN_DISK */
 	bool voted;		 /* it has sent a proposal or a vote */
 	uint32_t amnesias;	 /* how often it has lost its memory and its disk */
-	bool damaged_ever;	 /* damage may go unnoticed until a later start */
-	bool wrote;		 /* its last burst submitted or completed a write */
-	uint64_t wake_ns;	 /* the earliest of its units' */
-	uint64_t deferred_ns;	 /* when the last message of reliable_defer() arrives */
-	bool forgets;		 /* it went down and will have lost its memory */
-	bool unplugged;		 /* likewise, and what its disk had not written */
-	bool damaged;		 /* likewise, and its disk is damaged when it comes back */
-	struct disk_fake *disk;	 /* with --data */
-	bool recovering;	 /* it came back without memory, and is itself again when ... */
+	uint32_t former_lives;
+	bool damaged_ever;	/* damage may go unnoticed until a later start */
+	bool wrote;		/* its last burst submitted or completed a write */
+	uint64_t wake_ns;	/* the earliest of its units' */
+	uint64_t deferred_ns;	/* when the last message of reliable_defer() arrives */
+	bool forgets;		/* it went down and will have lost its memory */
+	bool unplugged;		/* likewise, and what its disk had not written */
+	bool damaged;		/* likewise, and its disk is damaged when it comes back */
+	struct disk_fake *disk; /* with --data */
+	bool recovering;	/* it came back without memory, and is itself again when ... */
 	uint64_t recovered; /* ... each instance has said so; of quorum: it executed beyond this */
 	bool hasty;	    /* a tentative answer was in its last burst */
 	uint64_t sends;	    /* so far: numbers the lies */
@@ -382,6 +383,13 @@ struct sim_said {
 	uint64_t next_ns; /* ... before this time */
 };
 
+/* What liars replay on one link. */
+struct sim_overheard {
+	struct packet *packet;
+	uint64_t next_ns; /* when `floods` starts over */
+	uint32_t floods;
+};
+
 /* The last question that a liar has copied to one replica. */
 struct sim_mirror {
 	uint16_t liar;
@@ -396,6 +404,7 @@ struct sim_reruns {
 	uint64_t next_ns;			  /* the earliest time of the next replay */
 	struct sim_said (*said)[SIM_RERUN_TYPES]; /* by replica; NULL: nothing yet */
 	struct sim_mirror *mirrors;		  /* likewise */
+	struct sim_overheard *overheard;	  /* by sender and receiver */
 };
 
 /* Memory that nodes have given back. A fork pays for each page that is mapped or written anew. */
@@ -741,8 +750,9 @@ void lie_rerun_free(struct sim *sim);
 /* For FAULT_PREEMPT: a message leaves; a node restarts. */
 void lie_preempt(struct sim *sim, const struct sim_passage *passage);
 void lie_preempt_restart(const struct sim_node *node);
-/* For FAULT_MIRROR: a message leaves. */
+/* For FAULT_MIRROR, FAULT_CHASE and FAULT_REPLAY_FLOOD: a message leaves. */
 void lie_mirror(struct sim *sim, const struct sim_passage *passage);
+void lie_chase(struct sim *sim, struct sim_passage *passage);
 
 /* ---- sim_trace.c ---------------------------------------------------------- */
 

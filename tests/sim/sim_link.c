@@ -381,7 +381,8 @@ link_pass(struct sim *sim, uint16_t from, uint16_t to, struct packet *packet)
 	uint64_t ordinal = sim->link_sent[from][to]++;
 	if (sim->cued.count > 0)
 		swarm_sent(sim, &passage);
-	if (script != NULL && !script->message(script->self, sim, &passage))
+	if (passage.copies == 0 ||
+	    (script != NULL && !script->message(script->self, sim, &passage)))
 		fate.why = "taken";
 	if (sim->explicit_only)
 		fate_explicit(sim, &fate, from, to, ordinal);

@@ -228,7 +228,8 @@ shard_config(struct sim_node *node)
 	shard.io = (struct shard_io){
 	    .self = &node->units[0], .refill = refill, .transmit = transmit, .note = note_take};
 	sim_transport_open(&node->units[0], &shard.io);
-	shard.id_seed = sim_draw(sim, 77, node->index);
+	/* Real programs draw it at each start. */
+	shard.id_seed = sim_draw(sim, 77, (uint64_t)node->former_lives << 16 | node->index);
 	return shard;
 }
 
@@ -488,6 +489,7 @@ node_close(struct sim_node *node)
 	if (node->replica == NULL && node->client == NULL && node->sequencer == NULL &&
 	    node->caller == NULL)
 		return;
+	node->former_lives++;
 	if (node->sim->config->conditions)
 		conditions_collect(node);
 	for (uint32_t i = 0; i <= node->pillars_count; i++)

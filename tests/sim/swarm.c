@@ -182,7 +182,7 @@ confinement_follow(struct sim *sim, const struct sim_passage *passage)
 }
 
 static void
-search_sent(struct sim *sim, const struct sim_passage *passage)
+search_sent(struct sim *sim, struct sim_passage *passage)
 {
 	const struct message_header *header = (const void *)passage->packet->data;
 	const struct sim_node *sender = &sim->nodes[passage->from];
@@ -191,6 +191,7 @@ search_sent(struct sim *sim, const struct sim_passage *passage)
 	if (sim->liars != 0) {
 		lie_preempt(sim, passage);
 		lie_mirror(sim, passage);
+		lie_chase(sim, passage);
 	}
 	if (set_has(play.reached, passage->from) && sim->now_ns >= sim->around.horizon_ns &&
 	    is_reply(sim, passage))
@@ -208,7 +209,7 @@ search_sent(struct sim *sim, const struct sim_passage *passage)
 
 /* The rarer a type has been so far, the likelier its message is the cue. */
 void
-swarm_sent(struct sim *sim, const struct sim_passage *passage)
+swarm_sent(struct sim *sim, struct sim_passage *passage)
 {
 	const struct message_header *header = (const void *)passage->packet->data;
 	uint64_t count = ++play.sent[header->type];

@@ -61,6 +61,6 @@ struct swarm_wait {
 
 void swarm_wait(struct sim *sim, const struct swarm_wait *wait);
 /* A message leaves, which may be a cue. */
-void swarm_sent(struct sim *sim, const struct sim_passage *passage);
+void swarm_sent(struct sim *sim, struct sim_passage *passage);
 
 #endif

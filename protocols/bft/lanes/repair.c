@@ -135,7 +135,8 @@ position_fetch(struct lanes *l, struct data_lane *lane, uint64_t position, struc
 		const struct draft draft = {.type = l->type + LANES_FETCH,
 		    .flags = SEND_FREE,
 		    .view = question_stamp(&l->fetcher, peer),
-		    .seq = (uint64_t)lane->author << LANES_FETCH_SHIFT | position,
+		    .seq = (uint64_t)lane->author << LANES_FETCH_SHIFT |
+			   position % (UINT64_C(1) << LANES_FETCH_SHIFT),
 		    .digest32 = needed ? lane->needed.digest32 : NULL};
 		member_send(l->me, replica_bit(peer), &draft, out);
 		l->figures.asked++;
@@ -179,7 +180,9 @@ static const struct message_header *
 batch_find(const struct lanes *l, const struct message_header *fetch)
 {
 	const struct data_lane *lane = &l->of[fetch->seq >> LANES_FETCH_SHIFT];
-	uint64_t position = fetch->seq % (UINT64_C(1) << LANES_FETCH_SHIFT);
+	/* A FETCH has only the low bits of a position, and means the one nearest to the cursor. */
+	uint64_t half = UINT64_C(1) << (LANES_FETCH_SHIFT - 1);
+	uint64_t position = lane->cursor - half + (fetch->seq - lane->cursor + half) % (2 * half);
 	if (is_in_window(l, lane, position)) {
 		const struct lanes_place *p = place_at(l, lane, position);
 		return answers(p->chosen, fetch) ? p->chosen : p->held;

@@ -836,7 +836,30 @@ recovery_awaits_its_snapshot(void)
 	out.progress = NULL;
 }
 
+/* A liar may reset its lane until a position needs all 64 bits. */
+static void
+batches_of_every_era_are_fetched(void)
+{
+	const struct message_header *fetch = &rig.sent[AUTOBAHN_LANES + LANES_FETCH].header;
+	bft_mutant = BFT_RIGHT;
+	for (uint32_t bit = LANES_ERA_SHIFT; bit < 64; bit++) {
+		uint64_t position = (1ULL << bit) + 1;
+		rig = (struct rig){.now_ns = 1, .interval = INTERVAL};
+		boot(false);
+		struct data_lane *lane = &r->lanes.of[LIAR];
+		lane->cursor = lane->head = lane->proven = position - 1;
+		commit(1, tip(position, 'a'));
+		time_pass(TIMEOUT_NS / 2);
+		struct draft copy = {.type = fetch->type, .seq = fetch->seq};
+		CU_ASSERT_FATAL(fetch->size != 0);
+		batch(LIAR, position, (char[]){0, 'a'});
+		give(1, copy, 'a');
+		CU_ASSERT_EQUAL(rig.sent[AUTOBAHN_LANES + LANES_BATCH].header.seq, position);
+	}
+}
+
 static const struct unit_story stories[] = {
+    {"batches of every era are fetched", batches_of_every_era_are_fetched},
     {"a recovery awaits its snapshot", recovery_awaits_its_snapshot},
     {"the rules of agreement", agreement},
     {"the rules of lanes", lanes},

@@ -58,16 +58,16 @@ invariants_executing(struct sim_node *node, uint64_t position)
 }
 
 /*
- * These say the same to every receiver, echo a nonce that cannot be guessed, or name their receiver
- * in the body or digest. Add a type only if a liar gains nothing by obtaining it and passing it on.
+ * These say the same to every receiver, echo the random nonce of the asker's start, or name their
+ * receiver in the body or digest. Add a type only if a liar gains nothing by obtaining it and
+ * passing it on. A later nonce, made from a counter or the time, can be guessed.
  */
 static bool
 may_be_passed_on(const struct sim_protocol *p, const char *type)
 {
 	static const char types[] =
-	    " ACCEPTED ACK BLOCK CERTIFICATE CHECKPOINT COMMIT COMPLAINT CONFIRM CUT DECIDED "
-	    "ENDORSE"
-	    " ENTERED FILL-HOLE FINALIZATION FINALIZE FLOOR HATE HEARTBEAT LANE-BATCH LANE-HAVE"
+	    " ACCEPTED ACK BLOCK CERTIFICATE CHECKPOINT COMMIT COMPLAINT CONFIRM CUT DECIDED"
+	    " ENDORSE ENTERED FILL-HOLE FINALIZATION FINALIZE FLOOR HATE HEARTBEAT LANE-BATCH"
 	    " LANE-POLL LANE-VOTE LIFE NEW-VIEW NULLIFY ORDER-REQ POM PRE-PREPARE PREPARE PROPOSAL"
 	    " RECALL RELAY REQ-VIEW-CHANGE STABLE STATEMENT STATUS SYNC TIMEOUT VIEW-CHANGE"
 	    " VIEW-CONFIRM VIEW-START VOTE VOUCH WISH WITNESS ";

@@ -5,6 +5,7 @@
  * proof is fresh, so none outlives its holders' memory. See lanes.h. One core.
  */
 #include "protocols/bft/lanes/inner.h"
+#include "protocols/bft/questions.h"
 
 /* ---- Proposing ----------------------------------------------------------------------------- */
 
@@ -215,6 +216,7 @@ lanes_on_poll(struct lanes *l, const struct message *m, struct outbox *out)
 		lanes_save(l, out);
 	const struct draft draft = {.type = l->type + LANES_HAVE,
 	    .body_size = count * (uint32_t)sizeof(*held),
+	    .view = question_address(replica_bit(m->header->sender)),
 	    .seq = m->header->seq,
 	    .body = held};
 	member_send(l->me, replica_bit(m->header->sender), &draft, out);
@@ -226,7 +228,7 @@ lanes_on_have(struct lanes *l, const struct message *m)
 	struct tips held = tips_of_message(m);
 	for (struct lanes_poll *poll = l->polls; poll < l->polls + LANES_POLLS; poll++) {
 		struct tips tips = tips_of_poll(poll);
-		if (poll->nonce != m->header->seq)
+		if (poll->nonce != m->header->seq || !question_is_for(l->me, m->header->view))
 			continue;
 		for (uint32_t i = 0, k = 0; i < tips.count && k < held.count; i++) {
 			if (memcmp(&tips.list[i], &held.list[k], sizeof(held.list[k])) != 0)

@@ -15,7 +15,7 @@ enum lanes_type {
 	LANES_BATCH, /* signed; seq: its position; body: its parent's digest, and a batch */
 	LANES_VOTE,  /* tips: the highest batches that the sender holds with their ancestors */
 	LANES_POLL,  /* the tips of a proposal that the sender lacks; seq: a nonce */
-	LANES_HAVE,  /* those of them that the sender has on disk; seq: that nonce */
+	LANES_HAVE,  /* those that the sender has on disk; seq: that nonce; view: an address */
 	/* view: a question_stamp(); seq: a lane and a position; digest: zero for any batch */
 	LANES_FETCH,
 	LANES_RECEIPT, /* to a client: see bft/intake.h */

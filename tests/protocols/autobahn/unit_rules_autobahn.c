@@ -477,6 +477,14 @@ lacking_tip_needs_two_holders(void)
 	tip_give(LIAR, LANES_HAVE, tip(1, 'a'));
 	tip_give(LIAR, LANES_HAVE, tip(1, 'a'));
 	tip_give(1, LANES_HAVE, tip(1, 'b'));
+	const struct lanes_tip t = tip(1, 'a');
+	give(1,
+	    (struct draft){.type = AUTOBAHN_LANES + LANES_HAVE,
+		.body_size = sizeof(t),
+		.view = question_address(replica_bit(LIAR)),
+		.seq = rig.sent[AUTOBAHN_LANES + LANES_POLL].header.seq,
+		.body = &t},
+	    0);
 	bool waited = !has_voted(1, 'a');
 	tip_give(2, LANES_HAVE, tip(1, 'a'));
 	return waited && has_voted(1, 'a');

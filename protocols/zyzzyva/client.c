@@ -488,6 +488,10 @@ on_local_commit(struct client *c, uint32_t index, const struct event *event, str
 	if (!local_is_news(c, index, h))
 		return;
 	struct local *l = local_of(c, index, h->sender);
+	/* f + 1 have executed it, so their replies were lost. A retry need not back off. */
+	if (s->state == SLOW_NONE && c->ops.list[index].tries > 0 &&
+	    !set_has(s->local, h->sender) && quorum_count(s->local) == c->ops.config.faults)
+		client_slots_hurry(&c->ops, index, c->now_ns + c->ops.config.retry_ns);
 	s->local |= replica_bit(h->sender);
 	l->view = h->view >> BFT_REPLY_SHIFT;
 	memcpy(l->history32, h->digest, 32);

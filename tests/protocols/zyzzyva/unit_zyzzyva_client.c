@@ -702,7 +702,27 @@ one_says_lost(void)
 	client_close();
 }
 
+/* The replies were lost in an outage, and a new view has committed the request since. */
+static void
+local_commits_end_the_backoff(void)
+{
+	for (uint16_t count = 1; count <= 2; count++) {
+		open_client(4, 1);
+		submit();
+		for (uint32_t i = 0; i < CLIENT_DOUBLINGS_MAX; i++)
+			wait_for_send();
+		uint64_t since_ns = rig.now_ns;
+		for (uint16_t from = 0; from < count; from++)
+			commits(from);
+		wait_for_send();
+		expect_to_all(MESSAGE_REQUEST, PROOF_VECTOR);
+		CU_ASSERT_EQUAL(rig.now_ns - since_ns < 2 * rig.config.retry_ns, count > 1);
+		client_close();
+	}
+}
+
 static const struct unit_story stories[] = {
+    {"LOCAL-COMMITs end the backoff", local_commits_end_the_backoff},
     {"one says that it is lost", one_says_lost},
     {"results that are too large", results_that_are_too_large},
     {"all that match", all_that_match},

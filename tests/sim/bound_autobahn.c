@@ -180,11 +180,7 @@ lemmas_judge(struct sim_node *node, const struct autobahn *r)
 	for (uint32_t i = 0; i < r->lanes.n; i++)
 		lane_judge(node, &r->lanes, &r->lanes.of[i]);
 	floor_judge(node, r);
-	/* Other lanes would carry its requests, and so hide the loss of this one. */
-	const struct data_lane *own = &r->lanes.of[node->index];
-	obligation_judge(node, &(struct obligation){"gets no batch of its lane proven after", 0,
-				   own->head > own->cursor && own->proven == own->cursor,
-				   own->cursor, 100 * node->sim->options.view_timeout_ns});
+	obligation_lane_judge(node, &r->lanes);
 	for (const struct instance *in = r->instances; in < r->instances + AUTOBAHN_OPEN; in++) {
 		if (in->slot == 0 || in->view == 0)
 			continue;

@@ -322,7 +322,9 @@ static void
 lemmas_judge(struct sim_node *node, const struct chain *r)
 {
 	decision_judge(node, r);
-	if (!has_lanes(r))
+	if (has_lanes(r))
+		obligation_lane_judge(node, &r->lanes);
+	else
 		repetition_judge(node, r);
 	if (r->rules->final_type == CHAIN_VOTE)
 		abstention_judge(node, r);

@@ -5,6 +5,7 @@
 #include <inttypes.h>
 
 #include "promise.h"
+#include "protocols/bft/lanes/lanes.h"
 
 enum { AWAITED_TIMEOUTS = 200 }; /* liars may cause one obligation after another */
 
@@ -35,6 +36,17 @@ obligation_judge(struct sim_node *node, const struct obligation *o)
 		sim_fail(sim, "obligation: for %" PRIu64 " ms, replica %u %s %" PRIu64,
 		    o->most_ns / 1000000, node->index, o->lapse, o->subject);
 	}
+}
+
+/* Other lanes would carry its requests, and so hide the loss of this one. */
+void
+obligation_lane_judge(struct sim_node *node, const struct lanes *lanes)
+{
+	const struct data_lane *own = &lanes->of[lanes->me->config.self];
+	obligation_judge(node,
+	    &(struct obligation){"gets no batch of its lane proven after",
+		lanes->me->config.instance, own->head > own->cursor && own->proven == own->cursor,
+		own->cursor, 100 * node->sim->options.view_timeout_ns});
 }
 
 void

@@ -9,6 +9,8 @@
 
 #include "sim.h"
 
+struct lanes;
+
 struct obligation {
 	const char
 	    *lapse; /* a string literal that continues "replica 1 ...", and names the lemma */
@@ -20,6 +22,8 @@ struct obligation {
 
 /* Call after every burst, whether or not it is open. */
 void obligation_judge(struct sim_node *node, const struct obligation *o);
+/* For every mode with data lanes. */
+void obligation_lane_judge(struct sim_node *node, const struct lanes *lanes);
 /* Runs until none is open. */
 void obligation_await(struct sim *sim);
 

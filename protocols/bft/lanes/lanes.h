@@ -177,8 +177,8 @@ struct lanes {
 	    lanes_on_poll(l, m, out), IGNORED) \
 	ROW((first) + LANES_HAVE, "LANE-HAVE", FROM_PEER, BODY_ANY, lanes_screen_tips(l, m), \
 	    lanes_on_have(l, m), IGNORED) \
-	ROW((first) + LANES_FETCH, "LANE-FETCH", FROM_PEER, 0, h->seq >> LANES_FETCH_SHIFT < (l)->n, \
-	    lanes_on_fetch(l, h, out), lanes_replay(l, m)) \
+	ROW((first) + LANES_FETCH, "LANE-FETCH", FROM_PEER, 0, \
+	    h->seq >> LANES_FETCH_SHIFT < (l)->n, lanes_on_fetch(l, h, out), lanes_replay(l, m)) \
 	ROW((first) + LANES_RECEIPT, "RECEIPT", FROM_NOBODY, 0, false, IGNORED, IGNORED)
 
 #define LANES_TIMERS(ROW, l) \

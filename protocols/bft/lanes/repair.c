@@ -84,7 +84,7 @@ static bool
 is_forked(const struct lanes *l, const struct data_lane *own)
 {
 	return own->stuck_ticks >> l->doublings > LANES_TICKS && own->head > own->cursor &&
-	       own->proven == own->cursor && (own->dissenters | own->ahead) != 0;
+	       own->proven == own->cursor && (own->dissenters | own->ahead | own->voided) != 0;
 }
 
 /* Others have a checkpoint, and several tries have brought no cut or batch that leads there. */

@@ -866,7 +866,23 @@ batches_of_every_era_are_fetched(void)
 	}
 }
 
+/* A former life's vote comes just before the tick that voids its sender and forgets the vote. */
+static void
+voided_voter_causes_a_reset(void)
+{
+	bft_mutant = BFT_RIGHT;
+	rig = (struct rig){.now_ns = 1, .interval = INTERVAL};
+	boot(false);
+	batch(0, 1, "-a");
+	while (r->lanes.of[0].stuck_ticks < 2 * LANES_TICKS - 2)
+		time_pass(0);
+	tip_give(1, LANES_VOTE, (struct lanes_tip){.position = 3, .digest32 = {'C'}});
+	time_pass(TIMEOUT_NS / 4);
+	CU_ASSERT(r->lanes.of[0].voided != 0 && has_sent_wish(0));
+}
+
 static const struct unit_story stories[] = {
+    {"a voided voter causes a reset", voided_voter_causes_a_reset},
     {"batches of every era are fetched", batches_of_every_era_are_fetched},
     {"a recovery awaits its snapshot", recovery_awaits_its_snapshot},
     {"the rules of agreement", agreement},

@@ -241,7 +241,8 @@ only_votes_count_and_replays_cost_nothing(void)
 		vote_give('b', 'g', 1, (struct mysticeti_vote){.asks = 1});
 		answers += out.sends_count;
 	}
-	CU_ASSERT(answers == 1 && r->fetcher.budgets[author_of('b')].count == 0);
+	const struct fetch_budget *budgets = r->fetcher.peers[author_of('b')].budgets;
+	CU_ASSERT(answers == 1 && budgets[0].count + budgets[1].count == 0);
 }
 
 /* The liar g names ever new twins of f2, whose parents never come. */

@@ -185,7 +185,8 @@ config_draw(struct epoch *e)
 	}
 	if (!options_given(o, OPTION_FAULTS) && !options_given(o, OPTION_REPLICAS))
 		o->faults = world_chance(8) ? 2 : 1;
-	if (config->protocol.instances && !options_given(o, OPTION_INSTANCES) && !o->tentative) {
+	if (config->protocol.instances && !options_given(o, OPTION_INSTANCES) && !o->tentative &&
+	    !o->lanes) {
 		o->instances = world_chance(2) ? 1 : 2 + world_chance(3);
 		o->given |= (option_mask)1 << OPTION_INSTANCES;
 	}

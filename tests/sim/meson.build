@@ -207,6 +207,10 @@ test('sim_faultless_preset', sim_here,
 
 # Changes of epoch: every mode follows every other, without disks and with damaged ones.
 epoch_seeds = get_option('b_sanitize') == 'none' ? '20' : '2'
+test('sim_epochs_lanes', sim_here,
+  args: ['-m', 'hotstuff2', '--lanes', '--epochs', '1', '--faults', 'none', '--seeds', '2',
+    '--quiet'],
+  suite: ['sim', 'simulated'], timeout: 900, env: untouched)
 foreach preset : ['all', 'disk']
   test('sim_epochs_' + preset, sim_here,
     args: ['-m', 'raft', '--epochs', '3', '--any-mode', '--faults', preset, '--seeds', epoch_seeds,

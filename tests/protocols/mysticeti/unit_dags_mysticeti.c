@@ -511,7 +511,7 @@ a_commit_spreads_without_a_round(void)
 	rig.wall_us = 3 * TIMEOUT_NS / 1000;
 	CU_ASSERT(give(have, false)); /* a replay */
 	CU_ASSERT_STRING_EQUAL(rig.log, "");
-	have.header.seq = rig.wall_us - 1;
+	have.header.seq += rig.wall_us - 1;
 	CU_ASSERT(give(have, false));
 	CU_ASSERT_STRING_EQUAL(rig.log, "b1 ");
 }

@@ -716,7 +716,7 @@ local_commits_end_the_backoff(void)
 			commits(from);
 		wait_for_send();
 		expect_to_all(MESSAGE_REQUEST, PROOF_VECTOR);
-		CU_ASSERT_EQUAL(rig.now_ns - since_ns < 2 * rig.config.retry_ns, count > 1);
+		CU_ASSERT_EQUAL(rig.now_ns - since_ns<2 * rig.config.retry_ns, count> 1);
 		client_close();
 	}
 }

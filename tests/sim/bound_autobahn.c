@@ -90,9 +90,25 @@ head_raise(struct sim *sim, uint16_t holder, uint32_t lane, uint64_t position)
 	return promise_raise(&sim->oracle, about(0, ABOUT_MARK, holder, lane), position);
 }
 
-/* A voter has had each tip, or f + 1 replicas have. */
+/* The head of a lane, and the number of the replica's life, when they were last judged. */
+static uint64_t *
+last_seen(const struct sim_node *node, uint32_t lane, bool life)
+{
+	return votes_word(
+	    &node->sim->oracle.votes, with_seq(about(0, ABOUT_MARK, node->index, lane), 1U + life));
+}
+
+static bool
+is_lost_in_restart(const struct sim_node *node, const struct lanes *l, const struct lanes_tip *tip)
+{
+	return l->begun && *last_seen(node, tip->lane, true) != node->former_lives &&
+	       *last_seen(node, tip->lane, false) >= tip->position &&
+	       l->of[tip->lane].head < tip->position;
+}
+
+/* A voter has had each tip, and its journal has restored it, or f + 1 replicas have had it. */
 static void
-tips_judge(struct sim_node *node, const struct value *voted)
+tips_judge(struct sim_node *node, const struct lanes *l, const struct value *voted)
 {
 	struct sim *sim = node->sim;
 	const struct tips tips = tips_of_cut(cut_in(voted));
@@ -102,6 +118,8 @@ tips_judge(struct sim_node *node, const struct value *voted)
 		for (uint16_t i = 0; i < sim->replicas_count; i++)
 			holders |=
 			    head_raise(sim, i, tip->lane, 0) >= tip->position ? replica_bit(i) : 0;
+		if (is_lost_in_restart(node, l, tip))
+			holders &= ~replica_bit(node->index);
 		bool resets = tip->position == era_after(tip->position - 1);
 		if (!resets && !set_has(holders, node->index) &&
 		    set_count(holders) <= sim->options.faults)
@@ -187,7 +205,11 @@ lemmas_judge(struct sim_node *node, const struct autobahn *r)
 		if (in->new_view.view == in->view && in->mandate.view == in->view)
 			mandate_judge(node, r, in);
 		if (in->voted.view == in->view && views_failed(r, in) == 0)
-			tips_judge(node, &in->voted);
+			tips_judge(node, &r->lanes, &in->voted);
+	}
+	for (uint32_t i = 0; i < r->lanes.n && r->lanes.begun; i++) {
+		*last_seen(node, i, false) = r->lanes.of[i].head;
+		*last_seen(node, i, true) = node->former_lives;
 	}
 }
 

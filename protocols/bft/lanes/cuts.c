@@ -145,6 +145,10 @@ lanes_vouch(struct lanes *l, uint64_t number, struct lanes_cut cut)
 	uint32_t needed = quorum_weak(l->me->config.faults) - !RULE(LANES_PROOF_SHORT);
 	bool same = poll->number == number && poll->size == cut.size &&
 		    memcmp(poll->cut, cut.bytes, cut.size) == 0;
+	/* A power cut would restore the vote, but not the batches beyond the old state's windows.
+	 */
+	if (l->state_unsaved)
+		return false;
 	uint32_t i = 0;
 	while (i < tips.count &&
 	       (is_held(l, &tips.list[i]) || (same && set_count(poll->holders[i]) >= needed)))

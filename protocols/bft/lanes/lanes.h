@@ -148,6 +148,7 @@ struct lanes {
 
 	bool batches_unsaved; /* a HAVE must wait for the journal */
 	bool order_unsaved;   /* a reply must */
+	bool state_unsaved;   /* a fetched state may lack its snapshot */
 	uint32_t draft_ticks; /* left for the own batch to come back signed; 0: there is none */
 	uint64_t missing_ns;  /* since when `missing` is not empty */
 	uint64_t executed_ns; /* when execution last advanced, or was not behind a checkpoint */

@@ -210,6 +210,7 @@ lanes_on_state(struct lanes *l, const struct moved *moved)
 		memcpy(&bookmark, moved->bookmark, bookmark_size(l->n));
 	check(moved->seq >= l->base.seq);
 	(void)checkpoints_on_state(l->checkpoints, moved);
+	l->state_unsaved = l->begun && l->me->config.durable;
 	l->executed_ns = l->me->now_ns;
 	l->executed = (struct lanes_point){moved->seq, bookmark.height};
 	l->delivered = moved->seq;

@@ -111,6 +111,11 @@ lanes_tick(struct lanes *l, struct outbox *out)
 	if (is_forked(l, own) && !set_has(own->resetters, own->author) && RULE(LANES_NO_RESET))
 		l->unshown |= replica_bit(own->author);
 	state_fetch(l, out);
+	if (l->state_unsaved &&
+	    (out->progress == NULL || out->progress(out->keeper).durable != 0)) {
+		l->state_unsaved = false;
+		l->news = true;
+	}
 	/* A draft's requests have no carrier yet. Even a message to oneself can be lost. */
 	l->draft_ticks -= l->draft_ticks > 0;
 	if (l->draft_ticks == 0)

@@ -15,6 +15,8 @@ The fields of a case in cases.toml:
     faults       its schedule, if the seed is not to draw one; a long one is in schedules/
     suite        instead of these three: unit_SUITE.c has a story with the name of the case
 
+An entry with neither `run` nor `suite` is no test, and serves only in `also`.
+
 A change to a protocol or to the simulator can move a seed away from its fault. Then give SEEDS to
 try that many from `seed` on, or write a story.
 
@@ -88,6 +90,6 @@ def check(folder, name, seeds=1):
 
 
 if __name__ == "__main__":
-    {"names": lambda: print(*CASES),
+    {"names": lambda: print(*(name for name, case in CASES.items() if {"run", "suite"} & {*case})),
      "files": lambda: print(*sorted({case["file"] for case in CASES.values()})),
      "rewrite": rewrite, "check": check}[sys.argv[1]](*sys.argv[2:])

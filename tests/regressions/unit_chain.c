@@ -257,7 +257,28 @@ late_final_vote(void)
 	CU_ASSERT_EQUAL(finality_hold_deadline(r) - r->timer_ns, rig.config.view_timeout_ns);
 }
 
+/* After a retreat the branch has a block that is not here yet, and that no QC names. */
+static void
+late_ancestor(void)
+{
+	rig_open(1, false);
+	rig.lossy = 1ULL << HOTSTUFF_VOTE;
+	rig.nodes[BACKUP].deaf = replica_bit(LEADER);
+	rig_request(EVERYBODY);
+	rig_wait(1);
+	struct packet proposal = rig.nodes[LEADER].last[HOTSTUFF_PROPOSAL];
+	struct qc_head end = {.view = proposal.header.view + 1, .height = proposal.header.seq};
+	memcpy(end.digest32, proposal.header.digest, sizeof(end.digest32));
+	struct chain *r = replica(BACKUP);
+	chain_follow(r, &end);
+	CU_ASSERT_FALSE(r->whole);
+	rig_give(BACKUP, proposal);
+	bool marked = r->whole && requests_client(&r->requests, CLIENT)->marked == 1;
+	CU_ASSERT(marked);
+}
+
 static const struct unit_story stories[] = {
+    {"chain_late_ancestor_unmarked", late_ancestor},
     {"hotstuff_liar_after_outage", liar_after_outage},
     {"hotstuff_own_proposal_lost", own_proposal_lost},
     {"chain_disk_remeasured", disk_remeasured},

@@ -153,6 +153,17 @@ struct outbox {
 	uint32_t keeps_ready; /* messages that it takes now, however large */
 };
 
+/*
+ * After a state was fetched: is its snapshot on disk? Until then nothing binding leaves, but
+ * records are written. A power cut would replay them over the old state, where they may have no
+ * room.
+ */
+static inline bool
+outbox_state_is_saved(const struct outbox *out)
+{
+	return out->progress == NULL || out->progress(out->keeper).durable != 0;
+}
+
 /* The next envelope, to the replicas in mask `to` (not 0). */
 static inline struct send *
 outbox_send(struct outbox *out, replica_set to)

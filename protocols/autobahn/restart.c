@@ -42,7 +42,7 @@ autobahn_recover(struct autobahn *r, struct outbox *out)
 	    !checkpoints_recovered(&r->checkpoints, r->lanes.end.seq))
 		return;
 	/* A fetched state lacks its snapshot, so a power cut would reopen those slots. */
-	if (out->progress != NULL && out->progress(out->keeper).durable == 0)
+	if (!outbox_state_is_saved(out))
 		return;
 	r->recovering = false;
 	autobahn_status_hasten(r);

@@ -169,12 +169,11 @@ neobft_remember_installed(struct neobft *r, const struct vote *state, bool ahead
 		r->floor = state->seq;
 }
 
-/* The engine reports no record as durable while a fetched state lacks its snapshot. */
 bool
 neobft_remember_is_saved(const struct neobft *r, const struct outbox *out)
 {
 	bool fetched = r->arrived || r->installed.seq != 0;
-	return !fetched || out->progress == NULL || out->progress(out->keeper).durable != 0;
+	return !fetched || outbox_state_is_saved(out);
 }
 
 /* What has been delivered goes on being executed, also where the beginning itself is on its way. */

@@ -199,6 +199,7 @@ lemmas_judge(struct sim_node *node, const struct autobahn *r)
 		lane_judge(node, &r->lanes, &r->lanes.of[i]);
 	floor_judge(node, r);
 	obligation_lane_judge(node, &r->lanes);
+	uint64_t vouched = 0;
 	for (const struct instance *in = r->instances; in < r->instances + AUTOBAHN_OPEN; in++) {
 		if (in->slot == 0 || in->view == 0)
 			continue;
@@ -206,7 +207,11 @@ lemmas_judge(struct sim_node *node, const struct autobahn *r)
 			mandate_judge(node, r, in);
 		if (in->voted.view == in->view && views_failed(r, in) == 0)
 			tips_judge(node, &r->lanes, &in->voted);
+		if (in->voted.view == autobahn_first_view(&r->me.config, in->slot))
+			vouched = max_u64(vouched, in->slot);
 	}
+	if (node->disk != NULL)
+		state_unsaved_votes(node, &r->checkpoints, vouched);
 	for (uint32_t i = 0; i < r->lanes.n && r->lanes.begun; i++) {
 		*last_seen(node, i, false) = r->lanes.of[i].head;
 		*last_seen(node, i, true) = node->former_lives;

@@ -7,7 +7,7 @@
 #include "protocols/bft/checkpoints.h"
 #include "protocols/common/numbers.h"
 
-enum { PROVEN, VOTED, VOTABLE, WAITING };
+enum { PROVEN, VOTED, VOTABLE, WAITING, UNSAVED, UNSAVED_VOTES };
 
 static uint64_t
 highest(struct sim *sim, uint32_t what, uint16_t replica, uint64_t seq)
@@ -87,4 +87,21 @@ state_checkpoints(struct sim_node *node, const struct checkpoints *c, bool opene
 		    " of instance %u stable, but had proof only of %" PRIu64,
 		    node->index, c->stable, instance, *proven);
 	*proven = max_u64(*proven, c->stable_seen.seq);
+}
+
+void
+state_unsaved_votes(struct sim_node *node, const struct checkpoints *c, uint64_t votes)
+{
+	struct votes *words = &node->sim->oracle.votes;
+	uint64_t state = about(c->me->config.instance, ABOUT_PROVEN, node->index, UNSAVED);
+	uint64_t before = about(c->me->config.instance, ABOUT_PROVEN, node->index, UNSAVED_VOTES);
+	/* A pillar learns of it later. */
+	uint64_t unsaved =
+	    node->pillars_count == 0 && node->replica->archive.durable.held ? c->skipped : 0;
+	uint64_t most = *votes_word(words, before);
+	if (unsaved != 0 && *votes_word(words, state) == unsaved && votes > most)
+		sim_fail(node->sim, "restart: replica %u votes before its fetched state is on disk",
+		    node->index);
+	*votes_word(words, state) = unsaved;
+	*votes_word(words, before) = max_u64(most, votes);
 }

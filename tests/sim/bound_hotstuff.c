@@ -377,6 +377,9 @@ state_hotstuff(struct sim_node *node, uint16_t instance, bool opened)
 	if (node->sim->config->search) {
 		availability_judge(node, r, opened);
 		ancestry_judge(node, r, opened);
+		if (node->disk != NULL)
+			state_unsaved_votes(
+			    node, &r->checkpoints, r->voted > r->high.head.view ? r->voted : 0);
 		state_dead_writer(node, &r->heartbeat, r->view, r->given_up);
 	}
 	if (!node->wrote || opened || has_lanes(r))

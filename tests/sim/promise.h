@@ -142,6 +142,9 @@ void state_dead_writer(
 /* No vote is two checkpoints ahead of what may be stable, and a restart makes none stable. */
 struct checkpoints;
 void state_checkpoints(struct sim_node *node, const struct checkpoints *c, bool opened);
+/* `votes` grows with each vote that vouches for data. It must not while a fetched state is unsaved.
+ */
+void state_unsaved_votes(struct sim_node *node, const struct checkpoints *c, uint64_t votes);
 /* The same bound for a checkpoint that another message names. */
 void state_named(struct sim_node *node, const struct checkpoints *c, uint64_t seq);
 /* The exception: a recovery has allowed votes up to `seq`. */

@@ -181,6 +181,9 @@ vote_for_block(struct chain *r, const struct block *b, struct outbox *out)
 	if ((!block_is_filler(b) && !chain_takes(r, &b->parent, b->batch_size > 0, r->committed)) ||
 	    pacemaker_tenure_is_over(r))
 		return false;
+	/* A power cut would restore the vote, but not a block that is far above the old state. */
+	if (r->checkpoints.skipped != 0 && !outbox_state_is_saved(out))
+		return false;
 	if (has_lanes(r) && !lanes_vouch(&r->lanes, b->view, cut_of(r, b)))
 		return false;
 	r->voted = b->view;

@@ -111,8 +111,7 @@ lanes_tick(struct lanes *l, struct outbox *out)
 	if (is_forked(l, own) && !set_has(own->resetters, own->author) && RULE(LANES_NO_RESET))
 		l->unshown |= replica_bit(own->author);
 	state_fetch(l, out);
-	if (l->state_unsaved &&
-	    (out->progress == NULL || out->progress(out->keeper).durable != 0)) {
+	if (l->state_unsaved && outbox_state_is_saved(out)) {
 		l->state_unsaved = false;
 		l->news = true;
 	}

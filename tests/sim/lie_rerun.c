@@ -14,6 +14,7 @@
 #include "sim.h"
 
 enum { PREEMPTS_PER_TIMEOUT = 64, FLOODS_PER_TIMEOUT = 64, FLOOD_COPIES = 256 };
+enum { STORM_PER_TIMEOUT = 4096 };
 
 static void
 keep(struct packet **place, struct packet *packet)
@@ -156,19 +157,22 @@ lie_mirror(struct sim *sim, const struct sim_passage *passage)
 	}
 }
 
-/*
- * No protocol is live if liars may fill its receive queue, so the copies leave room. They are
- * rationed, because one that is answered in its own type would feed a storm.
- */
-static void
-flood(struct sim *sim, const struct fault *f, struct sim_overheard *o, uint16_t to)
+/* A replay that is answered in its own type feeds a storm. The liars then leave that link alone. */
+static bool
+is_stormy(const struct sim *sim, struct sim_overheard *o)
 {
-	if (sim->now_ns >= o->next_ns) {
+	if (sim->now_ns >= o->next_ns && o->count < STORM_PER_TIMEOUT) {
 		o->next_ns = sim->now_ns + sim->options.view_timeout_ns;
-		o->floods = 0;
+		o->count = 0;
 	}
-	if (o->floods++ >= FLOODS_PER_TIMEOUT)
-		return;
+	o->count += o->count < STORM_PER_TIMEOUT;
+	return o->count == STORM_PER_TIMEOUT;
+}
+
+/* No protocol is live if liars may fill its receive queue, so the copies leave room. */
+static void
+flood(struct sim *sim, const struct fault *f, const struct sim_overheard *o, uint16_t to)
+{
 	const struct arrival copy = {.at_ns = sim->now_ns,
 	    .packet = o->packet,
 	    .from = set_first(f->from),
@@ -198,8 +202,8 @@ lie_chase(struct sim *sim, struct sim_passage *passage)
 			r->overheard = calloc((size_t)n * n, sizeof(*r->overheard));
 		check(r->overheard != NULL);
 		struct sim_overheard *o = &r->overheard[passage->from * n + passage->to];
-		if (o->packet != NULL) {
-			if (f->kind == FAULT_REPLAY_FLOOD)
+		if (o->packet != NULL && !is_stormy(sim, o)) {
+			if (f->kind == FAULT_REPLAY_FLOOD && o->count <= FLOODS_PER_TIMEOUT)
 				flood(sim, f, o, passage->to);
 			passage->packet->references++;
 			o->packet->references++;

@@ -386,8 +386,8 @@ struct sim_said {
 /* What liars replay on one link. */
 struct sim_overheard {
 	struct packet *packet;
-	uint64_t next_ns; /* when `floods` starts over */
-	uint32_t floods;
+	uint64_t next_ns; /* when `count` starts over */
+	uint32_t count;
 };
 
 /* The last question that a liar has copied to one replica. */

@@ -377,9 +377,11 @@ state_hotstuff(struct sim_node *node, uint16_t instance, bool opened)
 	if (node->sim->config->search) {
 		availability_judge(node, r, opened);
 		ancestry_judge(node, r, opened);
+		const struct block *voted = tree_find(&r->tree, r->voted32);
+		bool open = voted != NULL && voted->view == r->voted &&
+			    r->voted > max_u64(r->high.head.view, r->given_up);
 		if (node->disk != NULL)
-			state_unsaved_votes(
-			    node, &r->checkpoints, r->voted > r->high.head.view ? r->voted : 0);
+			state_unsaved_votes(node, &r->checkpoints, open ? r->voted : 0);
 		state_dead_writer(node, &r->heartbeat, r->view, r->given_up);
 	}
 	if (!node->wrote || opened || has_lanes(r))

@@ -52,13 +52,20 @@ budget_judge(struct sim_node *node, const struct minbft *r)
 static void
 verdicts_judge(struct sim_node *node, const struct minbft *r)
 {
+	/*
+	 * A late primary may have fetched a checkpoint, and then takes that for the start of a
+	 * view. This changes a NEW-VIEW only if a later view has committed, so nobody needs that
+	 * one.
+	 */
+	uint64_t floor =
+	    promise_raise(&node->sim->oracle, about(0, ABOUT_MARK, UINT16_MAX, 0), r->floor);
 	for (uint16_t i = 0; i < node->sim->replicas_count; i++) {
 		const struct stream *s = &r->streams[i];
 		for (uint64_t c = s->base.counter + 1;
 		     node->sim->nodes[i].correct && c <= s->at.counter; c++) {
 			const struct entry *e = minbft_stream_find(r, i, c);
 			if (e != NULL && e->said.header.type == MINBFT_NEW_VIEW &&
-			    e->verdict == START_NONE && e->start.from > r->floor)
+			    e->verdict == START_NONE && e->start.from > floor)
 				sim_fail(node->sim,
 				    "new view: replica %u rejects a correct primary's view "
 				    "%" PRIu64,

@@ -231,6 +231,9 @@ static void
 state_step(struct pillar *p, const struct parcel_answer *answer)
 {
 	struct pillar_machine *machine = machine_of(p, answer->instance);
+	/* The executor may have fetched the state since this burst began. */
+	if (p->durable.feed != NULL)
+		p->durable.held |= feed_is_held(p->durable.feed);
 	/* What the machine delivers in this step comes after the move. */
 	machine->moves = answer->moves;
 	machine->slot_next = answer->seq + 1;

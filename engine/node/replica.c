@@ -130,6 +130,9 @@ state_adopted(struct replica *r, uint64_t position, bool was_here)
 	if (r->archive.journal != NULL && position != 0 &&
 	    (!was_here || RULE(ENGINE_ADOPTED_UNSAVED)))
 		retention_fetched(&r->archive.retention, position);
+	/* A pillar must know that the state is unsaved before it hears of the state. */
+	for (uint32_t i = 0; i < r->feeds_count && r->archive.durable.held; i++)
+		feed_report(&r->feeds[i], &r->archive.durable);
 }
 
 /*

@@ -95,9 +95,7 @@ state_unsaved_votes(struct sim_node *node, const struct checkpoints *c, uint64_t
 	struct votes *words = &node->sim->oracle.votes;
 	uint64_t state = about(c->me->config.instance, ABOUT_PROVEN, node->index, UNSAVED);
 	uint64_t before = about(c->me->config.instance, ABOUT_PROVEN, node->index, UNSAVED_VOTES);
-	/* A pillar learns of it later. */
-	uint64_t unsaved =
-	    node->pillars_count == 0 && node->replica->archive.durable.held ? c->skipped : 0;
+	uint64_t unsaved = node->replica->archive.durable.held ? c->skipped : 0;
 	uint64_t most = *votes_word(words, before);
 	if (unsaved != 0 && *votes_word(words, state) == unsaved && votes > most)
 		sim_fail(node->sim, "restart: replica %u votes before its fetched state is on disk",

@@ -22,7 +22,14 @@ lane_give(void *self, void *object)
 	struct sim_unit *taker = lane->taker;
 	struct sim_node *node = taker->node;
 	struct sim *sim = node->sim;
+	const struct replica *r = node->replica;
 	check(lane->count < PARCELS_MAX);
+	/* Bursts are atomic here, but a real pillar may take the parcel at once. */
+	if (lane == &taker->lanes[2] && r != NULL && r->feeds_count > 0 &&
+	    r->archive.durable.held && !feed_is_held(&r->feeds[taker->index - 1]))
+		sim_fail(sim,
+		    "restart: a pillar of replica %u is not told that the state is unsaved",
+		    node->index);
 	uint64_t what = DRAW_LANE | (uint64_t)node->index << 8 | taker->index;
 	uint64_t word = sim_draw(sim, what, lane->number++);
 	uint64_t delay_ns = word % (sim->lane_ns + 1);

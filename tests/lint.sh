@@ -11,7 +11,7 @@ named=()
 steps=50000
 # These headers need definitions from the file that includes them, and are linted as a part of it.
 templates='(crypto/curve/.*|engine/store/command_table|tests/support/mutants_rig'
-templates+='|tests/protocols/mysticeti/dag_rig'
+templates+='|tests/protocols/mysticeti/dag_rig|tests/protocols/autobahn/autobahn_rig'
 templates+='|tests/protocols/bft/(checkpoints_rig|cluster_rig|lives_scripts|replays|.*_stories))\.h$'
 
 usage()

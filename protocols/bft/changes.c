@@ -139,6 +139,14 @@ changes_endorsable(struct changes *c, const struct lives *lives)
 }
 
 bool
+changes_own_set_is_revoked(const struct changes *c)
+{
+	return c->offered.view != 0 && c->offered.view == c->me->view &&
+	       c->offered.message->sender == c->me->config.self &&
+	       (change_members(c, &c->offered) & ~changes_held(c)) != 0;
+}
+
+bool
 changes_wants(const struct changes *c, const struct message_header *h)
 {
 	return c->offered.view == h->view && (c->wanted & replica_bit(h->sender)) != 0 &&

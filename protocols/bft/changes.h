@@ -65,6 +65,8 @@ change_members(const struct changes *c, const struct change *new_view)
 bool changes_complete(struct changes *c);
 /* The same, and none of it is of a former life, be it of this replica: see endorsements.h. */
 bool changes_endorsable(struct changes *c, const struct lives *lives);
+/* Has this replica made `offered`, and since dropped a member as one of a former life? */
+bool changes_own_set_is_revoked(const struct changes *c);
 /* Does `offered` lack this very VIEW-CHANGE? A liar may sign several for one view. */
 bool changes_wants(const struct changes *c, const struct message_header *h);
 /* Writes the digests of these members' VIEW-CHANGEs, for a NEW-VIEW. Returns their end. */

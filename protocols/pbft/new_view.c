@@ -102,7 +102,7 @@ new_view_is_undecidable(struct pbft *r)
 	struct decide_config config = view_change_config(r);
 	replica_set held = changes_held(&r->changes);
 	if (r->active || r->changes.offered.view != 0)
-		return false;
+		return !r->active && changes_own_set_is_revoked(&r->changes);
 	/* A primary makes no second NEW-VIEW, and cannot repeat one whose own copy is lost. */
 	if (r->made == r->me.view && heartbeat_own_is_lost(&r->heartbeat, r->made_ns))
 		return true;

@@ -488,7 +488,7 @@ bool new_view_screen(const struct pbft *r, const struct message *m);
 void new_view_on_message(struct pbft *r, const struct message *m, struct outbox *out);
 /* The primary of a view that it is changing to: makes it, if the set decides. */
 void new_view_make(struct pbft *r, struct outbox *out);
-/* Every live replica has sent its VIEW-CHANGE, and no NEW-VIEW follows from them. */
+/* No NEW-VIEW follows from all live replicas' VIEW-CHANGEs, or the own one is lost or void. */
 bool new_view_is_undecidable(struct pbft *r);
 void new_view_on_endorse(struct pbft *r, const struct message_header *h, struct outbox *out);
 /* The NEW-VIEW of the present view, entered or waiting for endorsements; NULL: there is none. */

@@ -13,14 +13,18 @@ enum {
 
 /* ---- timers ---------------------------------------------------------------- */
 
-/* A primary cannot repeat a NEW-VIEW whose own copy is lost. Its HATE tells the backups so. */
+/*
+ * A primary makes one NEW-VIEW. That is of no use if its own copy is lost, or if it names a former
+ * life. Backups need not see either, but the primary's HATE tells them.
+ */
 bool
 leave_new_view_is_lost(const struct zyzzyva *r)
 {
-	if (r->changes.offered.view != 0 || r->decided)
-		return false;
 	if (!replica_leads(r))
-		return r->peers[replica_primary(r, r->me.view)].hated > r->me.view;
+		return r->void_view == r->me.view ||
+		       r->peers[replica_primary(r, r->me.view)].hated > r->me.view;
+	if (r->changes.offered.view != 0 || r->decided)
+		return changes_own_set_is_revoked(&r->changes);
 	return r->made == r->me.view && heartbeat_own_is_lost(&r->heartbeat, r->made_ns);
 }
 

@@ -235,7 +235,10 @@ leave_on_message(struct zyzzyva *r, const struct message *m, struct outbox *out)
 	const struct view_change_head *head = (const void *)m->body;
 	if (change_is_former(r, h->sender, m->body)) {
 		/* That view never begins here. The next primary is to know why: see bft/lives.h. */
-		if (changes_wants(&r->changes, h) && RULE(ZYZZYVA_LIFE_UNSHARED))
+		if (!changes_wants(&r->changes, h))
+			return;
+		r->void_view = h->view;
+		if (RULE(ZYZZYVA_LIFE_UNSHARED))
 			lives_share(&r->lives);
 		return;
 	}

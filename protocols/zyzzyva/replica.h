@@ -281,7 +281,8 @@ struct zyzzyva {
 	struct changes changes;
 	uint64_t made; /* the last view that this replica has sent a NEW-VIEW for */
 	uint64_t made_ns;
-	bool decided; /* the offered NEW-VIEW led to `pending` */
+	uint64_t void_view; /* the last one whose NEW-VIEW was seen to name a former life */
+	bool decided;	    /* the offered NEW-VIEW led to `pending` */
 	struct pending pending;
 	struct confirm confirm;
 	struct commit_certificate held; /* of active_view, the highest */

@@ -94,6 +94,54 @@ view_begins_with_f_down(void)
 	expect_written(ALL & ~rig.cut_off, 1);
 }
 
+/*
+ * After an outage, the primary names a VIEW-CHANGE that only it holds, and its sender then loses
+ * its memory. Either the primary believes that, or the backups do. More time cannot make the view
+ * begin.
+ */
+static inline void
+set_is_revoked(bool at_primary)
+{
+	const replica_set rest = ALL & ~replica_bit(0) & ~replica_bit(4);
+	rig_open(2, false);
+	rig.cut_off = replica_bit(0);
+	rig.lossy = 1ull << RIG_TYPE(NEW_VIEW) | 1ull << RIG_TYPE(STATUS);
+	for (uint16_t i = 1; i < rig.config.replicas_count; i++) {
+		RIG_REPLICA(i)->backoff.doublings = BACKOFF_DOUBLINGS_MAX;
+		rig.nodes[i].deaf = i != 1 ? replica_bit(4) : 0;
+	}
+	rig_request(rest);
+	for (uint16_t i = 4; i < rig.config.replicas_count; i++)
+		leaves(i);
+	rig_wait(2);
+	const struct changes *changes = &RIG_REPLICA(1)->changes;
+	CU_ASSERT_EQUAL_FATAL(changes->offered.view, 1);
+	CU_ASSERT_FATAL((change_members(changes, &changes->offered) & replica_bit(4)) != 0);
+	if (!at_primary) {
+		/* The primary has just heard of another life, so it does not believe the next one.
+		 */
+		RIG_REPLICA(1)->lives.of[4].told = LIFE_FIRST;
+		RIG_REPLICA(1)->lives.of[4].told_ns = rig.now_ns;
+		for (uint16_t i = 2; i < rig.config.replicas_count; i++)
+			rig.nodes[i].deaf = 0;
+		rig.lossy |= 1ull << RIG_TYPE(VIEW_CHANGE);
+	}
+	rig_start(4, true);
+	rig_wait(2);
+	CU_ASSERT_EQUAL_FATAL(changes_find(changes, 4, 1) == NULL, at_primary);
+	rig.cut_off |= replica_bit(4);
+	rig.lossy = 0;
+	rig_wait((uint32_t)(8 * rig.config.view_timeout_ns / TICK_NS));
+	expect_written(rest, 2);
+}
+
+static inline void
+revoked_set_ends_its_view_soon(void)
+{
+	set_is_revoked(true);
+	set_is_revoked(false);
+}
+
 /* Of the q that began the view only f + 1 are left when two late replicas return. */
 static inline void
 late_replicas_enter(void)

@@ -51,6 +51,9 @@ class Schedule:
         self.leaders.append(self.leader() if "leader" in what.split() else 0)
         numbers = {node: node.send("event", at_s, leader=self.leaders[-1], event=len(self.leaders))
                    for node in self.nodes}
+        if at_s is None:  # the clients start only when it holds everywhere
+            for node, number in numbers.items():
+                node.reply("id", number, remote.START_S)
         if not what.startswith("restart"):
             return
         names = self.clients[0].reply("id", numbers[self.clients[0]])["restarts"]

@@ -90,11 +90,12 @@ class Memif:
 
     NAMES = ["r0", "r1", "r2", "r3", "c"]
 
-    def __init__(self, folder: str | Path) -> None:
+    def __init__(self, folder: str | Path, *options: object) -> None:
         self.folder = Path(folder, "m")
         self.folder.mkdir()
-        self.switch = Process([program("oskr-switch"), *switch_arguments(self.folder, self.NAMES)],
-                              Path(folder, "switch.log"))
+        self.switch = Process(
+            [program("oskr-switch"), *switch_arguments(self.folder, self.NAMES), *options],
+            Path(folder, "switch.log"))
         self.switch.wait_text("ready")
 
     def before(self, _number: int) -> list[str]:

@@ -249,7 +249,9 @@ switch_run(const struct settings *settings)
 	clock_start_real(&clock); /* a sequencer's lives begin at different times of day */
 	sequencer_host.clock = &clock;
 	signals_open(&stop);
-	if (hub_switch_open(&hub_switch, &settings->config, &error) != 0) {
+	struct hub_switch_config config = settings->config;
+	config.clock = &clock;
+	if (hub_switch_open(&hub_switch, &config, &error) != 0) {
 		fprintf(stderr, "oskr-switch: %s\n", error.text);
 		hub_switch_close(&hub_switch);
 		return EXIT_BAD_START;

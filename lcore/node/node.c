@@ -678,6 +678,9 @@ burst_poll(struct node *node, uint64_t now_ns)
 		? pillar_open_for_more(node->pillar)
 		: !node->is_replica || node->paced || replica_takes_more(node->replica))
 		count = endpoint_receive(node->endpoint, node->datagrams, node->burst_max);
+	/* The thread may have been preempted since: an answer must not seem to come too early. */
+	if (!node->is_replica && count > 0)
+		now_ns = clock_ns(node->notes.config.clock, rte_rdtsc());
 	if (node->enrolment != NULL)
 		count = enrolment_poll(node->enrolment, now_ns, node->datagrams, count);
 	if ((node->of != NULL ? node->of : node)->auditor != NULL && !auditor_burst(node))
@@ -776,7 +779,7 @@ node_poll(void *self, uint64_t now_ns)
 		work += count;
 		if (bursts == CLIENT_BURSTS || count < node->burst_max)
 			break;
-		/* The next burst may bring the answers to this one: their latency is not 0. */
+		/* That burst has read a later time. */
 		now_ns = clock_ns(node->notes.config.clock, rte_rdtsc());
 	}
 	return work;

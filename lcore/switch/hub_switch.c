@@ -3,6 +3,7 @@
 #include "lcore/switch/hub_switch.h"
 
 #include <errno.h>
+#include <rte_cycles.h>
 #include <rte_errno.h>
 #include <rte_ethdev.h>
 #include <rte_ether.h>
@@ -177,6 +178,9 @@ hub_switch_poll(void *self, uint64_t now_ns)
 	uint32_t moved = late_release(s, now_ns);
 	for (uint32_t i = 0; i < s->ports_count; i++) {
 		uint32_t count = hub_port_receive(&s->ports[i], frames);
+		/* The thread may have been preempted since: a delay begins on arrival. */
+		if (count > 0 && s->config.clock != NULL)
+			s->now_ns = now_ns = clock_ns(s->config.clock, rte_rdtsc());
 		for (uint32_t k = 0; k < count; k++)
 			forward(s, i, frames[k], now_ns);
 		moved += count;

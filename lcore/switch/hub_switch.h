@@ -40,6 +40,7 @@ struct hub_switch_config {
 	uint32_t mtu;
 	bool script_waits;		   /* until it is started by telemetry */
 	struct sequencer_host *sequencers; /* that have been read; the caller's */
+	const struct clock *clock;	   /* of the loop; NULL: time passes only between polls */
 };
 
 struct hub_switch_counters {

@@ -11,6 +11,7 @@ Stories that the machine cannot play are skipped and named.
 import os
 import re
 import shutil
+import signal
 import subprocess
 import sys
 import time
@@ -53,6 +54,24 @@ def latencies_netns(folder):
     with Quad(folder, Netns(), "unreplicated") as cluster:
         cluster.start_all()
         need(cluster.client(["-t", "64"])["min_us"] > 0, "an operation took no time")
+
+
+def preempted_memif(folder):
+    """No answer beats the network's delay, wherever the client or the switch loses its CPU."""
+    (folder / "net.txt").write_text("delay 1ms\n")
+    net = Memif(folder, "--network", folder / "net.txt", "--queue", 256, "--idle", "poll")
+    with Quad(folder, net, "unreplicated") as cluster:
+        cluster.start_all()
+        client = cluster.client_begin(
+            ["-t", "1", "-d", str(stretched(3)), "--warm", "0", "--idle", "poll"])
+        while client.runs():
+            for process, number, pause_s in (
+                    (client, signal.SIGSTOP, 0.003), (net.switch, signal.SIGSTOP, 0.002),
+                    (client, signal.SIGCONT, 0.0002), (net.switch, signal.SIGCONT, 0.001)):
+                process.send_signal(number)
+                time.sleep(pause_s)
+        least_us = cluster.client_result(client)["min_us"]
+        need(least_us >= 2000, f"an operation took {least_us} us")
 
 
 def values(folder, net):
@@ -385,4 +404,5 @@ def flood(folder):
 if __name__ == "__main__":
     stories.main([modes_netns, modes_memif, values_netns, values_memif, helpers_memif,
                   pillars_memif, pillars_netns, large_netns, leader_netns, leader_memif,
-                  restart_refused, refused, neighbours, steering, flood, latencies_netns])
+                  restart_refused, refused, neighbours, steering, flood, latencies_netns,
+                  preempted_memif])

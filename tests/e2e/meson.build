@@ -61,7 +61,7 @@ scripts = {
   'own_files': [['services_keep_their_guards', 'matrix_and_properties', 'dpdk_exits'],
     ['predecessor', 'two_ports']],
   'power': [[], []],
-  'process': [[], ['leader_memif', 'values_netns', 'latencies_netns']],
+  'process': [[], ['leader_memif', 'values_netns', 'latencies_netns', 'preempted_memif']],
   'quorum': [[], []],
   'reads': [[], []],
   'rejoin': [['host_replaced,vr'], []],

@@ -29,6 +29,13 @@ shape_of_correct(const struct protocol_config *config)
 	};
 }
 
+/* So many allowances of a lying author can be in use at a correct replica. */
+static uint32_t
+allowances_max(const struct protocol_config *config)
+{
+	return config->replicas_count + 2U * config->faults;
+}
+
 /* The bound that docs/protocols/mysticeti-memory.md derives, and room for pending blocks. */
 struct dag_shape
 dag_shape(const struct protocol_config *config)
@@ -36,7 +43,7 @@ dag_shape(const struct protocol_config *config)
 	uint32_t n = config->replicas_count;
 	uint32_t f = config->faults;
 	struct dag_shape shape = shape_of_correct(config);
-	uint32_t allowances = n + 2 * f;
+	uint32_t allowances = allowances_max(config);
 	uint32_t claimed = allowances * (DAG_ALLOWANCE + DAG_PARENT_ROUNDS);
 	uint32_t commit = min_u32(claimed, dag_rounds_max(config) + DAG_DEPTH);
 	shape.full += f * (claimed + 2 * commit) + 2 * DAG_PARENT_ROUNDS * n;
@@ -444,6 +451,26 @@ block_link(struct dag *d, struct dag_block *b)
 	d->held++;
 }
 
+/*
+ * Those that may back a further twin: a correct replica accepts one per allowance. Each step walks
+ * the twins, so thousands would keep this replica busy for minutes.
+ */
+static replica_set
+backers_credible(const struct dag *d, struct dag_ref ref, replica_set backers)
+{
+	uint32_t counts[BFT_REPLICAS_MAX] = {0};
+	const struct dag_block *b = *bucket_of(d, ref.round, ref.author);
+	for (; b != NULL; b = b->next) {
+		if (b->round != ref.round || b->level != MYSTICETI_UNVOTED)
+			continue;
+		for (replica_set rest = b->backers & backers; rest != 0; rest &= rest - 1) {
+			if (++counts[set_first(rest)] >= allowances_max(&d->me->config))
+				backers &= ~replica_bit(set_first(rest));
+		}
+	}
+	return backers;
+}
+
 struct dag_block *
 dag_add(struct dag *d, const struct message *m, bool journaled)
 {
@@ -461,7 +488,7 @@ dag_add(struct dag *d, const struct message *m, bool journaled)
 		d->twins++;
 		d->authors[ref.author].suspect_until = d->top + SUSPECT_ROUNDS;
 	}
-	if ((twin && !dag_trusts_any(d, backers & ~author)) ||
+	if ((twin && !dag_trusts_any(d, backers_credible(d, ref, backers & ~author))) ||
 	    !room_make(d, ref, batch_size > 0, journaled)) {
 		d->refused++;
 		return NULL;

@@ -245,22 +245,42 @@ only_votes_count_and_replays_cost_nothing(void)
 	CU_ASSERT(answers == 1 && budgets[0].count + budgets[1].count == 0);
 }
 
-/* The liar g names ever new twins of f2, whose parents never come. */
+/* A twin of f2, whose parents never come. */
+static bool
+twin_is_taken(uint32_t number, char backer)
+{
+	struct datum twin = block_at(2, "f:abcde", 0);
+	memcpy(twin.header.digest + 1, &number, sizeof(number));
+	dag_back(&r->dag, dag_ref_of(&twin.header), author_of(backer));
+	CU_ASSERT(give(twin, false));
+	return dag_find(&r->dag, dag_ref_of(&twin.header)) != NULL;
+}
+
+/* The liar g names ever new twins. */
 static void
 a_flood_evicts_no_correct_history(void)
 {
 	start((struct rig){.way = EVENT_MESSAGE});
+	r->dag.rooms[true].evictable_max = N;
 	round_give(1, "a b c d");
 	round_give(4, "b:abcdf");
 	round_give(3, "f:abcde");
-	for (uint32_t i = 1; i < 2 * r->dag.rooms[true].evictable_max; i++) {
-		struct datum twin = block_at(2, "f:abcde", 0);
-		memcpy(twin.header.digest + 1, &i, sizeof(i));
-		dag_back(&r->dag, dag_ref_of(&twin.header), author_of('g'));
-		CU_ASSERT(give(twin, false));
-	}
-	CU_ASSERT(r->dag.evicted >= r->dag.rooms[true].evictable_max);
+	for (uint32_t i = 1; i < 10 * N; i++)
+		CU_ASSERT(twin_is_taken(i, 'g'));
+	CU_ASSERT(r->dag.evicted >= 9 * N);
 	CU_ASSERT(block_of('b', 4) != NULL && block_of('f', 3) != NULL);
+}
+
+static void
+a_liar_backs_as_many_twins_as_a_correct_replica(void)
+{
+	start((struct rig){.way = EVENT_MESSAGE});
+	round_give(1, "a b c d");
+	uint32_t taken = 0;
+	for (uint32_t i = 1; i < 10 * N; i++)
+		taken += twin_is_taken(i, 'g');
+	CU_ASSERT_EQUAL(taken, N + 2U * r->me.config.faults);
+	CU_ASSERT(twin_is_taken(10 * N, 'b'));
 }
 
 static void
@@ -388,6 +408,8 @@ static const struct unit_story stories[] = {
 	a_lost_state_keeps_its_claims_and_loses_its_votes},
     {"only votes count, and replays cost nothing", only_votes_count_and_replays_cost_nothing},
     {"a flood evicts no correct history", a_flood_evicts_no_correct_history},
+    {"a liar backs as many twins as a correct replica",
+	a_liar_backs_as_many_twins_as_a_correct_replica},
     {"a stall ends the suspicion", a_stall_ends_the_suspicion},
     {"an overtaken replica still certifies", an_overtaken_replica_still_certifies},
     {"only stable states are fetched", only_stable_states_are_fetched},

@@ -48,6 +48,16 @@ budget_judge(struct sim_node *node, const struct minbft *r)
 		    node->index, spent, views);
 }
 
+/* The highest view that a quorum has entered, as far as this replica has read. */
+static uint64_t
+view_entered(const struct minbft *r)
+{
+	uint64_t views[BFT_REPLICAS_MAX];
+	for (uint32_t i = 0; i < r->me.config.replicas_count; i++)
+		views[i] = r->streams[i].at.view;
+	return column_reached_by(COLUMN(views, r->me.config.replicas_count), r->me.quorum);
+}
+
 /* All judge a NEW-VIEW alike, in whatever order they read. So none rejects a correct primary's. */
 static void
 verdicts_judge(struct sim_node *node, const struct minbft *r)
@@ -59,13 +69,16 @@ verdicts_judge(struct sim_node *node, const struct minbft *r)
 	 */
 	uint64_t floor =
 	    promise_raise(&node->sim->oracle, about(0, ABOUT_MARK, UINT16_MAX, 0), r->floor);
+	uint64_t entered = promise_raise(
+	    &node->sim->oracle, about(0, ABOUT_MARK, UINT16_MAX - 1, 0), view_entered(r));
 	for (uint16_t i = 0; i < node->sim->replicas_count; i++) {
 		const struct stream *s = &r->streams[i];
 		for (uint64_t c = s->base.counter + 1;
 		     node->sim->nodes[i].correct && c <= s->at.counter; c++) {
 			const struct entry *e = minbft_stream_find(r, i, c);
 			if (e != NULL && e->said.header.type == MINBFT_NEW_VIEW &&
-			    e->verdict == START_NONE && e->start.from > floor)
+			    e->verdict == START_NONE &&
+			    (e->start.from > floor || e->start.view >= entered))
 				sim_fail(node->sim,
 				    "new view: replica %u rejects a correct primary's view "
 				    "%" PRIu64,

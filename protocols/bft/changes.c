@@ -102,6 +102,31 @@ changes_sound(const struct changes *c, const struct lives *lives)
 	return mask;
 }
 
+replica_set
+changes_suspect(const struct changes *c, const struct lives *lives, replica_set members)
+{
+	replica_set suspect = 0;
+	uint64_t latest = 0;
+	for (; members != 0; members &= members - 1) {
+		uint32_t i = set_first(members);
+		bool revoked = lives_is_former(lives, i, c->named[i].life);
+		uint64_t view = max_u64(c->unserved[i], revoked ? c->named[i].view : 0);
+		if (view > latest) {
+			latest = view;
+			suspect = replica_bit(i);
+		}
+	}
+	return suspect;
+}
+
+uint64_t
+changes_wait_ns(const struct changes *c, uint64_t timeout_ns, replica_set heard)
+{
+	if ((heard & ~changes_held(c)) != 0)
+		return timeout_ns / 4;
+	return min_u64(timeout_ns / 4, c->me->config.view_timeout_ns / 2);
+}
+
 /* The digest that `offered` has for this member. */
 static const uint8_t *
 digest_named(const struct changes *c, uint32_t member)
@@ -131,7 +156,7 @@ changes_endorsable(struct changes *c, const struct lives *lives)
 		return false;
 	for (replica_set left = change_members(c, &c->offered); left != 0; left &= left - 1) {
 		uint32_t i = set_first(left);
-		uint64_t life = i == c->me->config.self ? lives->own : lives->of[i].met;
+		uint64_t life = i == c->me->config.self ? lives->own : lives->of[i].told;
 		if (changes_find(c, i, c->offered.view)->life < life)
 			return false;
 	}
@@ -154,11 +179,14 @@ changes_wants(const struct changes *c, const struct message_header *h)
 }
 
 uint8_t *
-changes_write(const struct changes *c, replica_set members, uint8_t *digests)
+changes_write(struct changes *c, replica_set members, uint8_t *digests)
 {
 	uint8_t *at = digests;
-	for (replica_set left = members; left != 0; left &= left - 1, at += 32)
-		memcpy(at, c->now[set_first(left)].message->digest, 32);
+	for (replica_set left = members; left != 0; left &= left - 1, at += 32) {
+		const struct change *member = &c->now[set_first(left)];
+		c->named[set_first(left)] = (struct naming){member->view, member->life};
+		memcpy(at, member->message->digest, 32);
+	}
 	return digests + signers_size(signers_write(members, at), 32);
 }
 

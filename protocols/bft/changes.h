@@ -24,6 +24,12 @@ struct changes_sizes {
 	uint32_t new_view_head;
 };
 
+/* When this replica, as a primary, last named another one in a NEW-VIEW. */
+struct naming {
+	uint64_t view; /* 0: never */
+	uint64_t life;
+};
+
 struct changes {
 	const struct member *me;
 	struct changes_sizes sizes;
@@ -31,6 +37,8 @@ struct changes {
 	struct change next[BFT_REPLICAS_MAX]; /* for a higher view */
 	struct change offered;		      /* the NEW-VIEW of a view that has not begun here */
 	replica_set wanted;		      /* whose VIEW-CHANGEs `offered` lacks, mask */
+	struct naming named[BFT_REPLICAS_MAX];
+	uint64_t unserved[BFT_REPLICAS_MAX]; /* the protocol's: the last view that it held up */
 };
 
 size_t changes_size(const struct protocol_config *config, struct changes_sizes sizes);
@@ -52,6 +60,16 @@ replica_set changes_held(const struct changes *c);
 /* The same without those of former lives, which somebody may refuse: see lives.h. */
 replica_set changes_sound(const struct changes *c, const struct lives *lives);
 
+/*
+ * The one of these members that last held up a view, mask; 0: none has. A replica that began a new
+ * life after it was named counts. Any q members are safe, so a primary leaves suspects out while q
+ * others remain. Once the network is timely the latest suspects are liars, so it names none again.
+ */
+replica_set changes_suspect(
+    const struct changes *c, const struct lives *lives, replica_set members);
+/* How long a primary waits for a VIEW-CHANGE to replace a suspect's. `heard`: who may send one. */
+uint64_t changes_wait_ns(const struct changes *c, uint64_t timeout_ns, replica_set heard);
+
 /* Whose VIEW-CHANGEs a NEW-VIEW names: its first word and its digests are as in signers.h. */
 static inline replica_set
 change_members(const struct changes *c, const struct change *new_view)
@@ -69,8 +87,8 @@ bool changes_endorsable(struct changes *c, const struct lives *lives);
 bool changes_own_set_is_revoked(const struct changes *c);
 /* Does `offered` lack this very VIEW-CHANGE? A liar may sign several for one view. */
 bool changes_wants(const struct changes *c, const struct message_header *h);
-/* Writes the digests of these members' VIEW-CHANGEs, for a NEW-VIEW. Returns their end. */
-uint8_t *changes_write(const struct changes *c, replica_set members, uint8_t *digests);
+/* Writes the digests of these members' VIEW-CHANGEs, for the own NEW-VIEW. Returns their end. */
+uint8_t *changes_write(struct changes *c, replica_set members, uint8_t *digests);
 /* Sends the VIEW-CHANGE of the first replica in *owed, if it is here, and clears that bit. */
 void changes_relay(const struct changes *c, replica_set *owed, replica_set to, struct outbox *out);
 

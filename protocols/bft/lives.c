@@ -34,34 +34,18 @@ answers_forget(struct lives *l)
 }
 
 static void
-life_note(struct lives *l, const struct life_entry *entry, uint64_t patience_ns)
+life_note(struct lives *l, const struct life_entry *entry)
 {
 	struct life *of = &l->of[entry->replica];
 	if (entry->life <= of->told)
 		return;
-	bool rare = of->told == 0 || l->me->now_ns - of->told_ns >= patience_ns;
 	if (entry->replica != l->me->config.self)
 		l->answered &= ~replica_bit((uint32_t)entry->replica);
 	else if (entry->life > l->own)
 		answers_forget(l);
 	l->changes++;
 	of->told = entry->life;
-	of->told_ns = l->me->now_ns;
 	memcpy(of->signature64, entry->signature64, SIGNATURE_SIZE);
-	/* Others see to what the own former lives said. */
-	if (rare && entry->replica != l->me->config.self)
-		of->met = of->told;
-}
-
-uint64_t
-lives_patience_ns(const struct member *me, const struct backoff *backoff, struct lives_view view)
-{
-	uint64_t least_ns = me->config.replicas_count * me->config.view_timeout_ns;
-	/* Every replica is briefly alone in a view change, and a liar could use that moment. */
-	bool alone = view.full_ns == 0 && me->now_ns - view.left_ns >= least_ns;
-	bool works =
-	    view.active ? backoff->progress > 0 || view.waiting == 0 : alone && view.waiting == 0;
-	return works ? least_ns : me->config.replicas_count * backoff_timeout_ns(backoff, me);
 }
 
 /* ---- the own life ---------------------------------------------------------- */
@@ -216,20 +200,11 @@ lives_screen(const struct lives *l, const struct message *m, struct claims *clai
 }
 
 void
-lives_on_message(struct lives *l, const struct message *m, uint64_t patience_ns)
+lives_on_message(struct lives *l, const struct message *m)
 {
 	struct life_entry entry = {.replica = m->header->sender, .life = m->header->seq};
 	memcpy(entry.signature64, m->proof, SIGNATURE_SIZE);
-	life_note(l, &entry, patience_ns);
-}
-
-bool
-lives_meet(struct lives *l, uint16_t replica, uint64_t life, uint64_t patience_ns)
-{
-	struct life *of = &l->of[replica];
-	if (life == of->told && l->me->now_ns - of->told_ns >= patience_ns)
-		of->met = of->told;
-	return life == of->met;
+	life_note(l, &entry);
 }
 
 /* The LIFE that the replica signed last, as it was. */
@@ -349,9 +324,9 @@ lives_send_status(
 }
 
 void
-lives_learn(struct lives *l, const uint8_t *list, uint32_t size, uint64_t patience_ns)
+lives_learn(struct lives *l, const uint8_t *list, uint32_t size)
 {
 	const struct life_entry *e = (const void *)list;
 	for (uint32_t i = 0; i < size / sizeof(*e); i++)
-		life_note(l, &e[i], patience_ns);
+		life_note(l, &e[i]);
 }

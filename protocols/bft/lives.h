@@ -30,12 +30,9 @@
  * an earlier one: then somebody refuses each NEW-VIEW, and no view ever begins. So a life counts
  * only when its replica has signed it, and who refuses a NEW-VIEW shows the others why. From then
  * on no correct primary names that VIEW-CHANGE.
- *   A liar could still begin a new life for one replica whenever a view is about to begin. So a
- * further one is believed only when there was none for n view timeouts, and nobody is answered in
- * a life that is not believed yet. Once shown to all, a life keeps all of them from believing the
- * next one for so long: so a liar spoils one view in n, and leads one. With f of them n - 2f are
- * left. What is not believed yet is known nevertheless: primaries leave out what somebody may
- * refuse.
+ *   A liar could still begin a new life whenever a NEW-VIEW has named it. Either the primary is
+ * told itself, or it is shown by the replica that refuses. So it knows who spoiled its view, and
+ * leaves that replica out of its later sets (changes.h): each liar spoils one view of each primary.
  */
 #ifndef OSKR_PROTOCOLS_BFT_LIVES_H
 #define OSKR_PROTOCOLS_BFT_LIVES_H
@@ -64,8 +61,6 @@ struct life_answer {
 
 struct life {
 	uint64_t told;			     /* the latest that it has signed; 0: none */
-	uint64_t told_ns;		     /* when that came */
-	uint64_t met;			     /* what it said in lives before this one is void */
 	uint8_t signature64[SIGNATURE_SIZE]; /* of `told` */
 	struct life_answer answer;	     /* valid if the replica is in `answered` */
 	/* While this replica is adopting a life: what the other one has acknowledged. */
@@ -89,34 +84,22 @@ struct lives {
 void lives_init(struct lives *l, const struct member *me, uint8_t type);
 
 enum verdict lives_screen(const struct lives *l, const struct message *m, struct claims *claims);
-/* LIFE, from whomever. It is believed at once if its sender told of none for patience_ns. */
-void lives_on_message(struct lives *l, const struct message *m, uint64_t patience_ns);
-/* The replica says that it is in this life. True: that is believed, and no earlier one counts. */
-bool lives_meet(struct lives *l, uint16_t replica, uint64_t life, uint64_t patience_ns);
+/* LIFE, from whomever. */
+void lives_on_message(struct lives *l, const struct message *m);
 
-/* May a STATUS in which the replica asks about this life be answered? Call after lives_meet(). */
+/* Has another replica signed a later life than this? The own former lives are left to others. */
 static inline bool
-lives_may_answer(const struct lives *l, uint16_t replica, uint64_t life, bool adopting)
+lives_is_former(const struct lives *l, uint32_t replica, uint64_t life)
 {
-	return life == (adopting ? l->of[replica].told : l->of[replica].met);
+	return replica != l->me->config.self && life < l->of[replica].told;
 }
 
-/* Where a replica stands in its view. */
-struct lives_view {
-	bool active;
-	uint32_t waiting; /* requests in the pool; a speculatively executed one is not */
-	uint64_t left_ns; /* when it left its last view */
-	uint64_t full_ns; /* when a quorum had followed; 0: none has */
-};
-
-/*
- * How long after a replica's last life a further one is believed: the time of n views. The
- * doublings of an earlier outage do not count where no view is being spoiled: in one that has
- * executed something or that no request waits for, and at an idle replica that no quorum has
- * followed.
- */
-uint64_t lives_patience_ns(
-    const struct member *me, const struct backoff *backoff, struct lives_view view);
+/* May a STATUS in which the replica asks about this life be answered? */
+static inline bool
+lives_may_answer(const struct lives *l, uint16_t replica, uint64_t life)
+{
+	return life == l->of[replica].told;
+}
 
 /* The own life as STATUS and LIFE tell it. */
 static inline uint64_t
@@ -178,6 +161,6 @@ bool lives_screen_status(
 void lives_send_status(
     const struct lives *l, replica_set to, struct draft status, bool answers, struct outbox *out);
 /* Takes in a list that was proven. */
-void lives_learn(struct lives *l, const uint8_t *list, uint32_t size, uint64_t patience_ns);
+void lives_learn(struct lives *l, const uint8_t *list, uint32_t size);
 
 #endif

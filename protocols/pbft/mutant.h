@@ -32,7 +32,7 @@ enum pbft_mutant {
 	PBFT_LIFE_UNTOLD,   /* who begins a life that is no later one never learns it */
 	PBFT_MAKERS_GONE,   /* no way into a view without its NEW-VIEW and all that it names */
 	PBFT_LIFE_UNSHARED, /* who refuses a former life's VIEW-CHANGE does not say why */
-	PBFT_LIVES_ANY,	    /* a new life is believed however many there were */
+	PBFT_SPOILER_NAMED, /* a primary names a replica again that revoked its last set */
 	PBFT_COMMITTED_UNAWAITED, /* what is committed beyond a new view's batches is not fetched */
 	PBFT_VOTE_UNKEPT,	  /* with a disk: what was voted for is not there after a crash */
 	PBFT_RESTATED_LESS,	  /* with a disk: what is written again lacks the slots */

@@ -91,6 +91,23 @@ members_parse(const struct pbft *r, replica_set members, struct view_change *set
 	return count;
 }
 
+/* Leaves out suspects (bft/changes.h) while the rest decides. 0: it waits for a replacement. */
+static replica_set
+members_trusted(struct pbft *r, replica_set members)
+{
+	struct view_change set[BFT_REPLICAS_MAX];
+	struct decide_config config = view_change_config(r);
+	replica_set suspect;
+	while ((suspect = changes_suspect(&r->changes, &r->lives, members)) != 0 &&
+	       quorum_count(members) > r->me.quorum &&
+	       decide(&config, set, members_parse(r, members & ~suspect, set), &r->check_decision))
+		members &= ~suspect;
+	uint64_t wait_ns = changes_wait_ns(&r->changes, backoff_timeout_ns(&r->backoff, &r->me),
+	    r->heartbeat.alive | r->heartbeat.late);
+	bool early = r->full_ns == 0 || r->me.now_ns - r->full_ns < wait_ns;
+	return suspect != 0 && early ? 0 : members;
+}
+
 /*
  * Replicas vote for checkpoints between views, too. So a late VIEW-CHANGE may begin at one that
  * the earlier ones do not list, and only those for the next view fit together again.
@@ -121,7 +138,9 @@ new_view_make(struct pbft *r, struct outbox *out)
 	/* The own copy may be late or lost. A second NEW-VIEW could contradict the first. */
 	if (r->made == r->me.view)
 		return;
-	if (!decide(&config, set, members_parse(r, members, set), d)) {
+	if (RULE(PBFT_SPOILER_NAMED))
+		members = members_trusted(r, members);
+	if (members == 0 || !decide(&config, set, members_parse(r, members, set), d)) {
 		r->new_view_late = true;
 		return;
 	}

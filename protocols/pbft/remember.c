@@ -336,7 +336,7 @@ remember_on_life(struct pbft *r, const struct message *m, struct outbox *out)
 	r->lives.own = m->header->seq;
 	r->silent = head.silent != 0;
 	/* All that it knows of counts. */
-	lives_learn(&r->lives, m->body + sizeof(head), m->body_size - (uint32_t)sizeof(head), 0);
+	lives_learn(&r->lives, m->body + sizeof(head), m->body_size - (uint32_t)sizeof(head));
 	r->lives_kept = r->lives.changes;
 	if (head.stable != 0)
 		checkpoints_replay_stable(&r->checkpoints, head.stable, head.stable32, out);

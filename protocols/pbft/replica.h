@@ -222,7 +222,6 @@ struct pbft {
 		uint64_t arrived_ns;
 		uint64_t executed; /* when siblings first excused its wait in this view */
 	} excuse;
-	uint64_t left_ns;      /* when it left its last view */
 	uint64_t full_ns;      /* when q VIEW-CHANGEs for `view` were in; 0: not yet */
 	uint64_t refused;      /* the last batch of this view that was refused: time or MACs */
 	uint64_t missed_ns;    /* when a tick last found a proposal that only others have */
@@ -470,8 +469,6 @@ bool view_change_waits(const struct pbft *r);
 void view_change_on_frontier(struct pbft *r, uint64_t frontier);
 /* A replica recovers as soon as `recovery` is stable: so that is waited for. */
 void view_change_await(struct pbft *r, uint64_t recovery);
-/* The replica says that it is in this life. Once that is believed, former ones count no more. */
-void view_change_meet(struct pbft *r, uint16_t replica, uint64_t life);
 void view_change_on_life(struct pbft *r, const struct message *m);
 /* Somebody has told of others' lives: a list of lives.h, `size` bytes. */
 void view_change_learn(struct pbft *r, const uint8_t *list, uint32_t size);

@@ -312,13 +312,12 @@ status_on_message(struct pbft *r, const struct message *m)
 	/* A liar can ask with another's nonce, and pass the answer on as an acknowledgement. */
 	if (question_is_for(&r->me, m->header->seq))
 		recover_on_status(r, from, &b);
-	view_change_meet(r, from, b.life);
 	if (b.life < r->lives.of[from].told) {
 		former_refuse(r, from);
 		return;
 	}
 	uint64_t number = m->header->seq & ((1ull << QUESTION_ADDRESS_SHIFT) - 1);
-	if ((b.nonce != 0 && !lives_may_answer(&r->lives, from, b.life, b.adopting != 0)) ||
+	if ((b.nonce != 0 && !lives_may_answer(&r->lives, from, b.life)) ||
 	    !question_admit(
 		&p->share, &r->me, (struct question){b.life, number, p->answer_seq != 0}))
 		return;

@@ -220,7 +220,6 @@ view_change_begin(struct pbft *r, uint64_t view, const char *cause, struct outbo
 		signing_on_failure(&r->signing, &r->requests, r->backoff.doublings, out);
 	r->me.view = view;
 	r->active = false;
-	r->left_ns = r->me.now_ns;
 	r->full_ns = 0;
 	r->new_view_due = false;
 	r->new_view_late = false;
@@ -240,7 +239,7 @@ view_change_begin(struct pbft *r, uint64_t view, const char *cause, struct outbo
 static void
 change_forget(struct pbft *r, uint16_t replica, struct change *c)
 {
-	if (c->view == 0 || c->life >= r->lives.of[replica].met)
+	if (c->view == 0 || !lives_is_former(&r->lives, replica, c->life))
 		return;
 	c->view = 0;
 	r->asked[replica] = 0;
@@ -257,22 +256,6 @@ changes_forget(struct pbft *r, uint16_t replica)
 	change_forget(r, replica, &r->changes.next[replica]);
 }
 
-/* See lives.h. No view stands on the word of one that is silent: it believes what is signed. */
-static uint64_t
-life_wait_ns(const struct pbft *r)
-{
-	const struct lives_view view = {r->active, r->requests.pool.count, r->left_ns, r->full_ns};
-	return r->silent || !RULE(PBFT_LIVES_ANY) ? 0
-						  : lives_patience_ns(&r->me, &r->backoff, view);
-}
-
-void
-view_change_meet(struct pbft *r, uint16_t replica, uint64_t life)
-{
-	lives_meet(&r->lives, replica, life, life_wait_ns(r));
-	changes_forget(r, replica);
-}
-
 static void
 lives_apply(struct pbft *r)
 {
@@ -287,7 +270,7 @@ lives_apply(struct pbft *r)
 void
 view_change_on_life(struct pbft *r, const struct message *m)
 {
-	lives_on_message(&r->lives, m, life_wait_ns(r));
+	lives_on_message(&r->lives, m);
 	lives_apply(r);
 }
 
@@ -296,7 +279,7 @@ view_change_learn(struct pbft *r, const uint8_t *list, uint32_t size)
 {
 	if (size == 0)
 		return;
-	lives_learn(&r->lives, list, size, life_wait_ns(r));
+	lives_learn(&r->lives, list, size);
 	lives_apply(r);
 }
 
@@ -305,7 +288,8 @@ static bool
 change_is_former(const struct pbft *r, const struct message *m)
 {
 	const struct view_change_head *head = (const void *)m->body;
-	return head->life < r->lives.of[m->header->sender].met && RULE(PBFT_FORMER_CHANGES);
+	return lives_is_former(&r->lives, m->header->sender, head->life) &&
+	       RULE(PBFT_FORMER_CHANGES);
 }
 
 static uint32_t

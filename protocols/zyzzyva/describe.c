@@ -22,7 +22,7 @@ static const struct protocol_rule rules[] = {
     MUTANT(ZYZZYVA_LIFE_UNACKNOWLEDGED, "--search"),
     MUTANT(ZYZZYVA_LIFE_UNSHARED, "--search"),
     MUTANT(ZYZZYVA_LIFE_UNTOLD, "--search"),
-    MUTANT(ZYZZYVA_LIVES_ANY, "--search"),
+    MUTANT(ZYZZYVA_SPOILER_NAMED, "--search"),
     MUTANT(ZYZZYVA_LOCAL_COMMIT_WEAK, "--search"),
     MUTANT(ZYZZYVA_OLD_CERTIFICATE_WINS, "--search"),
     MUTANT(ZYZZYVA_RESTATED_LESS, "--search"),

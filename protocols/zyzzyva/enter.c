@@ -65,7 +65,7 @@ enter_fetch(struct zyzzyva *r, struct outbox *out)
 	r->figures.fetches++;
 	/* Everybody has been asked in vain: see members_choose() in leave.c. */
 	if (++p->fetches == r->me.config.replicas_count && p->holder != DECIDE_NOBODY)
-		r->peers[p->holder].unserved = p->view;
+		r->changes.unserved[p->holder] = p->view;
 }
 
 /*
@@ -233,8 +233,7 @@ view_begins(struct zyzzyva *r, struct outbox *out)
 	r->requests.head_ns = r->me.now_ns;
 	r->stirred = true;
 	r->figures.new_views++;
-	for (uint32_t i = 0; i < r->me.config.replicas_count; i++)
-		r->peers[i].unserved = 0;
+	memset(r->changes.unserved, 0, sizeof(r->changes.unserved));
 	orders_requeue(r);
 	outbox_note(out, "enters view %lu at %lu; its history was the same up to %lu", r->me.view,
 	    r->top, fork < before ? fork : before);

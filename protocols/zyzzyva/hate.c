@@ -21,8 +21,7 @@ bool
 leave_new_view_is_lost(const struct zyzzyva *r)
 {
 	if (!replica_leads(r))
-		return r->void_view == r->me.view ||
-		       r->peers[replica_primary(r, r->me.view)].hated > r->me.view;
+		return r->peers[replica_primary(r, r->me.view)].hated > r->me.view;
 	if (r->changes.offered.view != 0 || r->decided)
 		return changes_own_set_is_revoked(&r->changes);
 	return r->made == r->me.view && heartbeat_own_is_lost(&r->heartbeat, r->made_ns);

@@ -52,7 +52,6 @@ leave_begin(struct zyzzyva *r, uint64_t view, const char *cause, struct outbox *
 	r->betrayed = false;
 	r->doubt = 0;
 	r->echo = 0;
-	r->left_ns = r->me.now_ns;
 	r->full_ns = 0;
 	r->refused = 0; /* proposals may come before the next view begins here */
 	r->hole_ns = TIME_NEVER;
@@ -113,22 +112,12 @@ static bool
 change_is_former(const struct zyzzyva *r, uint16_t sender, const void *body)
 {
 	const struct view_change_head *head = body;
-	uint64_t life = sender == r->me.config.self ? r->lives.own : r->lives.of[sender].met;
+	uint64_t life = sender == r->me.config.self ? r->lives.own : r->lives.of[sender].told;
 	return head->life < life && RULE(ZYZZYVA_FORMER_CHANGES);
 }
 
-/* See bft/lives.h. No view begins by the word of one that is silent: it believes what is signed. */
-static uint64_t
-life_wait_ns(const struct zyzzyva *r)
-{
-	const struct lives_view view = {r->active, r->requests.pool.count, r->left_ns, r->full_ns};
-	return r->silent || !RULE(ZYZZYVA_LIVES_ANY) ? 0
-						     : lives_patience_ns(&r->me, &r->backoff, view);
-}
-
-/* Something may have been learnt of others' lives. */
-static void
-changes_forget(struct zyzzyva *r)
+void
+leave_lives_apply(struct zyzzyva *r)
 {
 	if (r->lives.changes != r->lives_kept) {
 		/* What this replica answers relies on which former lives it has done with. */
@@ -146,17 +135,10 @@ changes_forget(struct zyzzyva *r)
 }
 
 void
-leave_meet(struct zyzzyva *r, uint16_t replica, uint64_t life)
-{
-	lives_meet(&r->lives, replica, life, life_wait_ns(r));
-	changes_forget(r);
-}
-
-void
 leave_on_life(struct zyzzyva *r, const struct message *m)
 {
-	lives_on_message(&r->lives, m, life_wait_ns(r));
-	changes_forget(r);
+	lives_on_message(&r->lives, m);
+	leave_lives_apply(r);
 }
 
 void
@@ -164,8 +146,8 @@ leave_learn(struct zyzzyva *r, const uint8_t *list, uint32_t size)
 {
 	if (size == 0)
 		return;
-	lives_learn(&r->lives, list, size, life_wait_ns(r));
-	changes_forget(r);
+	lives_learn(&r->lives, list, size);
+	leave_lives_apply(r);
 }
 
 bool
@@ -235,10 +217,7 @@ leave_on_message(struct zyzzyva *r, const struct message *m, struct outbox *out)
 	const struct view_change_head *head = (const void *)m->body;
 	if (change_is_former(r, h->sender, m->body)) {
 		/* That view never begins here. The next primary is to know why: see bft/lives.h. */
-		if (!changes_wants(&r->changes, h))
-			return;
-		r->void_view = h->view;
-		if (RULE(ZYZZYVA_LIFE_UNSHARED))
+		if (changes_wants(&r->changes, h) && RULE(ZYZZYVA_LIFE_UNSHARED))
 			lives_share(&r->lives);
 		return;
 	}
@@ -264,41 +243,24 @@ change_parse(const struct zyzzyva *r, const struct change *c, struct view_change
 	check(ok);
 }
 
-/* The member whose certificate held up the latest view, mask; 0: none has held one up. */
-static replica_set
-member_suspected(const struct zyzzyva *r, replica_set members)
-{
-	replica_set suspect = 0;
-	uint64_t view = 0;
-	for (uint32_t i = 0; i < r->me.config.replicas_count; i++) {
-		if ((members & replica_bit(i)) != 0 && r->peers[i].unserved > view) {
-			view = r->peers[i].unserved;
-			suspect = replica_bit(i);
-		}
-	}
-	return suspect;
-}
-
 /*
  * A liar can keep the certificate of a view's beginning to itself until later views have displaced
- * its bodies everywhere. No view begins with a set in which that certificate counts. Any q members
- * are safe, so the primary leaves out those whose bodies did not come, and waits a little for
- * others. A correct replica serves the bodies of its certificate. So once the network is timely,
- * the latest suspects are liars, and each of them holds up one view. 0: wait.
+ * its bodies everywhere. No view begins with a set in which that certificate counts. A correct
+ * replica serves the bodies of its certificate, so one whose bodies did not come is a suspect, too
+ * (bft/changes.h). 0: wait.
  */
 static replica_set
 members_choose(const struct zyzzyva *r)
 {
 	replica_set members = leave_sound(r);
-	replica_set suspect = member_suspected(r, members);
-	while (suspect != 0 && quorum_count(members) > r->me.quorum) {
+	replica_set suspect;
+	if (!RULE(ZYZZYVA_SPOILER_NAMED))
+		return members;
+	while ((suspect = changes_suspect(&r->changes, &r->lives, members)) != 0 &&
+	       quorum_count(members) > r->me.quorum)
 		members &= ~suspect;
-		suspect = member_suspected(r, members);
-	}
-	uint64_t wait_ns = replica_timeout_ns(r) / 4;
-	replica_set expected = r->heartbeat.alive | r->heartbeat.late;
-	if ((expected & ~changes_held(&r->changes)) == 0) /* nobody else is heard */
-		wait_ns = min_u64(wait_ns, r->me.config.view_timeout_ns / 2);
+	uint64_t wait_ns = changes_wait_ns(
+	    &r->changes, replica_timeout_ns(r), r->heartbeat.alive | r->heartbeat.late);
 	bool early = r->full_ns == 0 || r->me.now_ns - r->full_ns < wait_ns;
 	return suspect != 0 && early ? 0 : members;
 }

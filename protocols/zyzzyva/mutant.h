@@ -27,7 +27,7 @@ enum zyzzyva_mutant {
 	ZYZZYVA_IDLE_SILENT,	     /* nobody minds that the log stands still for who recovers */
 	ZYZZYVA_HATE_UNINFORMED,     /* who hates does not ask what others have certified */
 	ZYZZYVA_LIFE_UNSHARED,	     /* who refuses a former life's VIEW-CHANGE does not say why */
-	ZYZZYVA_LIVES_ANY,	     /* a new life is believed however many there were */
+	ZYZZYVA_SPOILER_NAMED,	     /* a primary names a replica again that revoked its last set */
 	ZYZZYVA_LIFE_UNTOLD,	     /* who begins a life that is no later one never learns it */
 	ZYZZYVA_ORDER_UNKEPT,	     /* with a disk: what was executed is not there after a crash */
 	ZYZZYVA_STAND_UNKEPT,	     /* with a disk: nor are views and certificates */

@@ -199,13 +199,13 @@ void leave_new_view(struct zyzzyva *r, struct outbox *out);
 uint64_t leave_deadline(const struct zyzzyva *r);
 bool leave_new_view_is_lost(const struct zyzzyva *r);
 void leave_on_timer(struct zyzzyva *r, struct outbox *out);
+/* A life may have changed, be it the own: journals that, and drops former lives' VIEW-CHANGEs. */
+void leave_lives_apply(struct zyzzyva *r);
 void leave_tick(struct zyzzyva *r, struct outbox *out);
 /* Passes on why this replica left a view: else it would be alone in the next. */
 void leave_explain(struct zyzzyva *r, struct outbox *out);
 /* Others may have certified what this replica has otherwise, or not at all: asks some of them. */
 void certificate_ask(struct zyzzyva *r, struct outbox *out);
-/* The replica says that it is in this life. Once that is believed, former ones count no more. */
-void leave_meet(struct zyzzyva *r, uint16_t replica, uint64_t life);
 void leave_on_life(struct zyzzyva *r, const struct message *m);
 /* Somebody has told of others' lives: a list of bft/lives.h, `size` bytes. */
 void leave_learn(struct zyzzyva *r, const uint8_t *list, uint32_t size);

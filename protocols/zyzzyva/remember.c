@@ -210,7 +210,7 @@ zyzzyva_remember_on_life(struct zyzzyva *r, const struct message *m)
 	r->lives.own = m->header->seq;
 	r->returning = head.silent != 0;
 	/* All that it knows of counts. */
-	lives_learn(&r->lives, m->body + sizeof(head), m->body_size - (uint32_t)sizeof(head), 0);
+	lives_learn(&r->lives, m->body + sizeof(head), m->body_size - (uint32_t)sizeof(head));
 }
 
 /* What is stable on the own history is executed, and nothing else. */

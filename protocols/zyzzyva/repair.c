@@ -256,8 +256,7 @@ repair_on_message(struct zyzzyva *r, const struct message *m)
 	struct status_body b = said.body;
 	leave_learn(r, m->body + head_size, m->body_size - head_size);
 	rejoin_on_status(r, from, m->header->view, &b);
-	/* Before it is answered: see decide.h. */
-	leave_meet(r, from, b.life);
+	leave_lives_apply(r);
 	leaver_help(r, &b, m->header->view);
 	rejoin_wish(r, from, &b, newest);
 	news(r, &b, m->header->view);
@@ -270,7 +269,7 @@ repair_on_message(struct zyzzyva *r, const struct message *m)
 	answer_views(r, from, &said, m->header->view);
 	/* One that recovers, too, knows too little: see bft/lives.h. */
 	p->answer_status = b.asks != ASKS_NOTHING && !r->silent && has_executed(r) &&
-			   lives_may_answer(&r->lives, from, b.life, b.asks > ASKS_RECOVERING);
+			   lives_may_answer(&r->lives, from, b.life);
 	if (b.life < r->lives.of[from].told && RULE(ZYZZYVA_LIFE_UNTOLD))
 		r->lives.due |= replica_bit(from);
 	p->answer_stable = b.stable < r->executed &&

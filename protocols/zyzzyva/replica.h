@@ -104,7 +104,6 @@ struct peer {
 	uint64_t hated;			/* 1 + the last view whose primary it hated */
 	uint64_t hated_ns;
 	struct signed_copy hate; /* the HATE of that view, as it signed it */
-	uint64_t unserved; /* the last view that lacked the bodies of its certificate; 0: none */
 };
 
 /*
@@ -230,7 +229,6 @@ struct zyzzyva {
 	bool repeat_due;
 	struct order_copy copies[ZYZZYVA_PROPOSALS_MAX];
 	uint64_t refused;      /* the last batch of this view that was refused: time or MACs */
-	uint64_t left_ns;      /* when it left its last view */
 	uint64_t full_ns;      /* when q VIEW-CHANGEs for the view were in; 0: not yet */
 	uint64_t uncovered_ns; /* since when there has been more */
 	uint64_t doubt;	       /* a client does not believe in this seq; settled: <= certified */
@@ -281,8 +279,7 @@ struct zyzzyva {
 	struct changes changes;
 	uint64_t made; /* the last view that this replica has sent a NEW-VIEW for */
 	uint64_t made_ns;
-	uint64_t void_view; /* the last one whose NEW-VIEW was seen to name a former life */
-	bool decided;	    /* the offered NEW-VIEW led to `pending` */
+	bool decided; /* the offered NEW-VIEW led to `pending` */
 	struct pending pending;
 	struct confirm confirm;
 	struct commit_certificate held; /* of active_view, the highest */

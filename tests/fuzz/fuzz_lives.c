@@ -38,7 +38,7 @@ list_comes(struct lives *l, const uint8_t *list, uint32_t size)
 		fuzz_touch(claims.list[i].data, claims.list[i].size);
 		fuzz_touch(claims.list[i].proof, SIGNATURE_SIZE);
 	}
-	lives_learn(l, list, size, 0);
+	lives_learn(l, list, size);
 	return true;
 }
 

@@ -40,20 +40,6 @@ view_leave(uint16_t index)
 	rig_deliver();
 }
 
-static void
-memory_lose_twice(void)
-{
-	rig.nodes[VICTIM].deaf = set_below(COUNT);
-	rig_start(VICTIM, true);
-	rig_wait(TIMEOUT_TICKS);
-	CU_ASSERT_EQUAL_FATAL(replica(0)->lives.of[VICTIM].met, replica(VICTIM)->lives.own);
-	rig.nodes[VICTIM].deaf = 0;
-	rig_start(VICTIM, true);
-	rig_wait(COUNT * TIMEOUT_TICKS + SERVICE_TICKS);
-	bool recovered = !replica(VICTIM)->silent;
-	CU_ASSERT(recovered);
-}
-
 /* Two checkpoints become stable between the first two VIEW-CHANGEs and the third. */
 static void
 view_undecidable(void)
@@ -80,41 +66,6 @@ view_undecidable(void)
 	CU_ASSERT(begun);
 }
 
-/* The first recovery gets no answers, so nothing is executed before the second. */
-static void
-idle_after_outage(void)
-{
-	rig_open(1, false);
-	outage_end();
-	memory_lose_twice();
-}
-
-static void
-idle_between_views(void)
-{
-	rig_open(1, false);
-	outage_end();
-	view_leave(LATE);
-	replica(LATE + 1)->backoff.doublings = replica(0)->backoff.doublings = 0;
-	memory_lose_twice();
-}
-
-static void
-lives_spoil_idle_views(void)
-{
-	rig_open(1, false);
-	outage_end();
-	rig_wait(COUNT * TIMEOUT_TICKS);
-	const struct member *me = &replica(0)->me;
-	const struct backoff backoff = {.doublings = BACKOFF_DOUBLINGS_MAX};
-	const struct lives_view views[] = {{.left_ns = me->now_ns}, {.left_ns = 1, .full_ns = 2}};
-	for (size_t i = 0; i < 2; i++) {
-		bool patient = lives_patience_ns(me, &backoff, views[i]) ==
-			       COUNT * backoff_timeout_ns(&backoff, me);
-		CU_ASSERT(patient);
-	}
-}
-
 static void
 new_view_lost(void)
 {
@@ -130,10 +81,7 @@ new_view_lost(void)
 
 static const struct unit_story stories[] = {
     {"pbft_new_view_lost", new_view_lost},
-    {"lives_spoil_idle_views", lives_spoil_idle_views},
     {"pbft_view_undecidable", view_undecidable},
-    {"pbft_idle_after_outage", idle_after_outage},
-    {"pbft_idle_between_views", idle_between_views},
 };
 
 UNIT_MAIN("PBFT regressions", stories)

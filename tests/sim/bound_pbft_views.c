@@ -182,8 +182,8 @@ refusal_judge(struct sim_node *node, const struct pbft *r)
 	*votes_word(votes, with_seq(key, COUNT)) = o.subject;
 	*votes_word(votes, with_seq(key, OFFERED)) = r->changes.offered.view;
 	for (uint16_t i = 0; o.subject > 0 && i < sim->replicas_count; i++) {
-		uint64_t life = promise_raise(
-		    &sim->oracle, with_seq(key, LIVES + i), refused ? r->lives.of[i].met : 0);
+		uint64_t life = promise_raise(&sim->oracle, with_seq(key, LIVES + i),
+		    refused && i != node->index ? r->lives.of[i].told : 0);
 		for (replica_set left = sim->core; left != 0; left &= left - 1) {
 			const struct pbft *peer =
 			    node_machine(&sim->nodes[set_first(left)], o.instance);

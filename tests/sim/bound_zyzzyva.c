@@ -70,7 +70,7 @@ refusal_is_secret(const struct sim *sim, const struct zyzzyva *r)
 		uint16_t i = set_first(left);
 		const struct change *c = &primary->changes.now[i];
 		if (c->view == offered->view &&
-		    max_u64(c->life, primary->lives.of[i].told) < r->lives.of[i].met)
+		    lives_is_former(&r->lives, i, max_u64(c->life, primary->lives.of[i].told)))
 			return true;
 	}
 	return false;

@@ -96,7 +96,7 @@ view_begins_with_f_down(void)
 
 /*
  * After an outage, the primary names a VIEW-CHANGE that only it holds, and its sender then loses
- * its memory. Either the primary believes that, or the backups do. More time cannot make the view
+ * its memory. Either the primary hears of that, or the backups do. More time cannot make the view
  * begin.
  */
 static inline void
@@ -117,15 +117,9 @@ set_is_revoked(bool at_primary)
 	const struct changes *changes = &RIG_REPLICA(1)->changes;
 	CU_ASSERT_EQUAL_FATAL(changes->offered.view, 1);
 	CU_ASSERT_FATAL((change_members(changes, &changes->offered) & replica_bit(4)) != 0);
-	if (!at_primary) {
-		/* The primary has just heard of another life, so it does not believe the next one.
-		 */
-		RIG_REPLICA(1)->lives.of[4].told = LIFE_FIRST;
-		RIG_REPLICA(1)->lives.of[4].told_ns = rig.now_ns;
-		for (uint16_t i = 2; i < rig.config.replicas_count; i++)
-			rig.nodes[i].deaf = 0;
-		rig.lossy |= 1ull << RIG_TYPE(VIEW_CHANGE);
-	}
+	for (uint16_t i = 1; i < rig.config.replicas_count; i++)
+		rig.nodes[i].deaf = (i == 1) != at_primary ? replica_bit(4) : 0;
+	rig.lossy |= 1ull << RIG_TYPE(VIEW_CHANGE);
 	rig_start(4, true);
 	rig_wait(2);
 	CU_ASSERT_EQUAL_FATAL(changes_find(changes, 4, 1) == NULL, at_primary);
@@ -140,6 +134,58 @@ revoked_set_ends_its_view_soon(void)
 {
 	set_is_revoked(true);
 	set_is_revoked(false);
+}
+
+/*
+ * Replica 0 lies. It gives each primary its VIEW-CHANGE early, and a new LIFE once it is named.
+ * Nobody else hears of either.
+ */
+static inline void
+liar_spoils_each_primary_once(void)
+{
+	rig_open(2, false);
+	uint32_t count = rig.config.replicas_count;
+	rig.cut_off = replica_bit(0);
+	struct packet change = leaves(0);
+	struct view_change_head *head = (void *)(change.bytes + sizeof(change.header));
+	uint32_t spoiled = 0;
+	rig_request(ALL & ~rig.cut_off);
+	for (uint64_t view = 1; view <= 2 * count && rig.nodes[1].written == 0; view++) {
+		uint16_t primary = (uint16_t)(view % count);
+		if (primary == 0)
+			continue;
+		change.header.view = view;
+		head->life = LIFE_FIRST + view;
+		packet_seal(&change.header, 0, 0);
+		rig_give(primary, change);
+		rig.lossy = 1ull << RIG_TYPE(STATUS);
+		const struct changes *changes = &RIG_REPLICA(primary)->changes;
+		for (uint32_t i = 0; i < 2000 && RIG_REPLICA(primary)->made < view; i++)
+			rig_wait(1);
+		spoiled += changes->named[0].view == view;
+		rig_give(primary, packet_forge(0, (struct draft){.type = RIG_TYPE(LIFE),
+						      .proof = PROVEN_BY(PROOF_SIGNATURE),
+						      .seq = head->life + 1}));
+		rig.lossy = 0;
+		rig_wait(2);
+	}
+	CU_ASSERT_EQUAL(spoiled, count - 1);
+	expect_written(ALL & ~rig.cut_off, count + 1);
+}
+
+/* A replica loses its memory again before its first recovery has had an answer. */
+static inline void
+second_recovery_is_answered_at_once(void)
+{
+	rig_open(1, false);
+	rig.nodes[3].deaf = ALL;
+	rig_start(3, true);
+	rig_wait(2);
+	CU_ASSERT_EQUAL_FATAL(RIG_REPLICA(0)->lives.of[3].told, RIG_REPLICA(3)->lives.own);
+	rig.nodes[3].deaf = 0;
+	rig_start(3, true);
+	rig_wait((uint32_t)(3 * rig.config.view_timeout_ns / TICK_NS));
+	CU_ASSERT_FALSE(RIG_REPLICA(3)->silent);
 }
 
 /* Of the q that began the view only f + 1 are left when two late replicas return. */

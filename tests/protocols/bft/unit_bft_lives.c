@@ -8,7 +8,7 @@
 #include "protocols/bft/lives.h"
 #include "tests/support/toy_prover.h"
 
-enum { N = 4, A = 1, B = 3, LIAR = 2, TYPE = BFT_TYPES_END + 7, SENDS = 4, PATIENCE_NS = 100 };
+enum { N = 4, A = 1, B = 3, LIAR = 2, TYPE = BFT_TYPES_END + 7, SENDS = 4 };
 
 struct replica {
 	struct member me;
@@ -83,7 +83,7 @@ letter_comes(struct replica *to)
 	if (lives_screen(&to->lives, &m, &rig.claims) == VERDICT_DROP || !claims_hold())
 		return false;
 	CU_ASSERT_EQUAL(rig.claims.count, 1);
-	lives_on_message(&to->lives, &m, PATIENCE_NS);
+	lives_on_message(&to->lives, &m);
 	return true;
 }
 
@@ -126,13 +126,13 @@ static void
 lives_count_when_signed(void)
 {
 	rig_open();
-	CU_ASSERT_FALSE(lives_meet(&rig.a.lives, LIAR, 5, PATIENCE_NS));
-	CU_ASSERT_EQUAL(rig.a.lives.of[LIAR].met, 0);
+	CU_ASSERT_FALSE(lives_may_answer(&rig.a.lives, LIAR, 5));
+	CU_ASSERT_EQUAL(rig.a.lives.of[LIAR].told, 0);
 	CU_ASSERT_TRUE(life_comes(&rig.a, LIAR, 5));
-	CU_ASSERT_EQUAL(rig.a.lives.of[LIAR].met, 5);
-	CU_ASSERT_TRUE(lives_meet(&rig.a.lives, LIAR, 5, PATIENCE_NS));
-	CU_ASSERT_FALSE(lives_meet(&rig.a.lives, LIAR, 4, PATIENCE_NS));
-	CU_ASSERT_FALSE(lives_meet(&rig.a.lives, LIAR, 6, PATIENCE_NS));
+	CU_ASSERT_EQUAL(rig.a.lives.of[LIAR].told, 5);
+	CU_ASSERT_TRUE(lives_may_answer(&rig.a.lives, LIAR, 5));
+	CU_ASSERT_FALSE(lives_may_answer(&rig.a.lives, LIAR, 4));
+	CU_ASSERT_FALSE(lives_may_answer(&rig.a.lives, LIAR, 6));
 	/* What is known already is not even proven. */
 	CU_ASSERT_FALSE(life_comes(&rig.a, LIAR, 5));
 	CU_ASSERT_FALSE(life_comes(&rig.a, LIAR, 4));
@@ -158,27 +158,6 @@ only_plain_lives_are_taken(void)
 	CU_ASSERT_EQUAL(rig.a.lives.of[LIAR].told, 0);
 }
 
-static void
-further_lives_have_to_wait(void)
-{
-	rig_open();
-	struct life *of = &rig.a.lives.of[LIAR];
-	CU_ASSERT_TRUE(life_comes(&rig.a, LIAR, 5));
-	rig.a.me.now_ns += PATIENCE_NS - 1;
-	CU_ASSERT_TRUE(life_comes(&rig.a, LIAR, 6));
-	CU_ASSERT_EQUAL(of->told, 6);
-	CU_ASSERT_EQUAL(of->met, 5);
-	/* From then on none must come for as long. */
-	rig.a.me.now_ns += PATIENCE_NS - 1;
-	CU_ASSERT_FALSE(lives_meet(&rig.a.lives, LIAR, 6, PATIENCE_NS));
-	rig.a.me.now_ns += 1;
-	CU_ASSERT_TRUE(lives_meet(&rig.a.lives, LIAR, 6, PATIENCE_NS));
-	CU_ASSERT_EQUAL(of->met, 6);
-	rig.a.me.now_ns += PATIENCE_NS;
-	CU_ASSERT_TRUE(life_comes(&rig.a, LIAR, 7));
-	CU_ASSERT_EQUAL(of->met, 7);
-}
-
 /* ---- telling others -------------------------------------------------------- */
 
 static void
@@ -193,13 +172,13 @@ own_life_is_signed_once(void)
 	CU_ASSERT_EQUAL(s->flags, 0);
 	CU_ASSERT_EQUAL(memcmp(s->header, life_write(A, 9), sizeof(*s->header)), 0);
 	CU_ASSERT_TRUE(life_signed(&rig.a, A));
-	CU_ASSERT_EQUAL(rig.a.lives.of[A].met, 0);
+	CU_ASSERT_FALSE(lives_is_former(&rig.a.lives, A, 8));
 	lives_say(&rig.a.lives, step());
 	CU_ASSERT_EQUAL(s->to, 0xf & ~replica_bit(A));
 	CU_ASSERT_EQUAL(s->flags, SEND_SEALED);
 	memcpy(rig.letter, s->header, s->header->size);
 	CU_ASSERT_TRUE(letter_comes(&rig.b));
-	CU_ASSERT_EQUAL(rig.b.lives.of[A].met, 9);
+	CU_ASSERT_EQUAL(rig.b.lives.of[A].told, 9);
 	/* The next life is another. */
 	rig.a.lives.own = 10;
 	lives_say(&rig.a.lives, step());
@@ -223,8 +202,8 @@ others_are_shown_why(void)
 		CU_ASSERT_TRUE(letter_comes(&rig.b));
 	}
 	CU_ASSERT_EQUAL(rig.a.lives.due, 0);
-	CU_ASSERT_EQUAL(rig.b.lives.of[LIAR].met, 5);
-	CU_ASSERT_EQUAL(rig.b.lives.of[0].met, 6);
+	CU_ASSERT_EQUAL(rig.b.lives.of[LIAR].told, 5);
+	CU_ASSERT_EQUAL(rig.b.lives.of[0].told, 6);
 }
 
 /* ---- answers --------------------------------------------------------------- */
@@ -355,9 +334,9 @@ lists_tell_all(void)
 	CU_ASSERT_TRUE(list_comes(list, 2 * sizeof(list[0])));
 	CU_ASSERT_EQUAL(rig.claims.count, 2);
 	CU_ASSERT_TRUE(claims_hold());
-	lives_learn(&rig.b.lives, (const uint8_t *)list, 2 * sizeof(list[0]), PATIENCE_NS);
-	CU_ASSERT_EQUAL(rig.b.lives.of[0].met, 6);
-	CU_ASSERT_EQUAL(rig.b.lives.of[LIAR].met, 5);
+	lives_learn(&rig.b.lives, (const uint8_t *)list, 2 * sizeof(list[0]));
+	CU_ASSERT_EQUAL(rig.b.lives.of[0].told, 6);
+	CU_ASSERT_EQUAL(rig.b.lives.of[LIAR].told, 5);
 	/* Now that costs nothing. */
 	CU_ASSERT_TRUE(list_comes(list, 2 * sizeof(list[0])));
 	CU_ASSERT_EQUAL(rig.claims.count, 0);
@@ -386,7 +365,6 @@ lists_are_checked(void)
 static const struct unit_story stories[] = {
     {"a life counts when it is signed", lives_count_when_signed},
     {"only plain LIFEs are taken", only_plain_lives_are_taken},
-    {"further lives have to wait", further_lives_have_to_wait},
     {"the own life is signed once", own_life_is_signed_once},
     {"others are shown why", others_are_shown_why},
     {"answers of former lives are void", answers_of_former_lives_are_void},

@@ -598,7 +598,7 @@ static const struct mutant mutants[] = {
 	&orphan_scenario},
     {PBFT_MAKERS_GONE, "no way into a view of former lives", 5, PRESET_NONE, &makers_scenario},
     {PBFT_LIFE_UNSHARED, "who refuses a view does not say why", 5, PRESET_NONE, &split_scenario},
-    {PBFT_LIVES_ANY, "any number of lives is believed", 5, PRESET_NONE, &new_scenario},
+    {PBFT_SPOILER_NAMED, "who spoiled a view is named again", 5, PRESET_NONE, &new_scenario},
     {PBFT_IDLE_SILENT, "nobody waits for who recovers", 5, PRESET_NONE, &idle_scenario},
     {PBFT_BELOW_FETCHED, "no batches below a fetched state", 5, PRESET_NONE,
 	&batches_below_scenario},

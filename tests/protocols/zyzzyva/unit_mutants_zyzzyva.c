@@ -248,7 +248,7 @@ static const struct mutant mutants[] = {
     {"nobody moves the log for who recovers", &idle_restarts_scenario, 3, ZYZZYVA_IDLE_SILENT, 0},
     {"a former life's VIEW-CHANGE counts", &former_life_scenario, 3, ZYZZYVA_FORMER_CHANGES, 0},
     {"who refuses a view does not say why", &split_scenario, 3, ZYZZYVA_LIFE_UNSHARED, 0},
-    {"any number of lives is believed", &new_scenario, 3, ZYZZYVA_LIVES_ANY, 0},
+    {"who spoiled a view is named again", &new_scenario, 3, ZYZZYVA_SPOILER_NAMED, 0},
     {"nobody tells of a later life", &set_back_scenario, 3, ZYZZYVA_LIFE_UNTOLD, 0},
     {"a higher life is adopted at once", &orphan_scenario, 3, ZYZZYVA_LIFE_UNACKNOWLEDGED, 0},
     {"a journal written anew lacks the history", &written_anew, 3, ZYZZYVA_RESTATED_LESS, 0},

@@ -71,29 +71,44 @@ votes_judge(struct dag *d, struct dag_block *b)
 		dag_raise(d, b, MYSTICETI_ACCEPTED);
 }
 
-struct accept_step
-accept_next(struct dag *d, uint64_t slot, enum accept_rights rights)
+static struct accept_step
+block_judge(struct dag *d, struct dag_block *b, uint64_t slot, enum accept_rights rights)
 {
 	bool may_claim = rights != ACCEPT_RESTORES || !RULE(MYSTICETI_REPLAY_CLAIMS);
 	bool may_vote = rights == ACCEPT_VOTES;
-	for (uint32_t i = 0; i < d->pending_count && d->pending[i]->round <= d->top + 1; i++) {
-		struct dag_block *b = d->pending[i];
-		uint8_t level = b->level;
-		if (b->unsynced || !dag_has_ancestors(d, b))
-			continue;
-		if (level != MYSTICETI_ACCEPTED && may_claim && !claim_try(d, b, slot) && may_vote)
-			votes_judge(d, b);
-		if (b->level == MYSTICETI_ACCEPTED) {
-			dag_accept(d, b);
-			return (struct accept_step){
-			    b, b->level > level, b->contested && level < MYSTICETI_READY, false};
-		}
-		bool asks = may_vote && !b->polled && dag_trusts_any(d, b->backers);
-		if (!asks && b->level == level)
-			continue;
-		b->polled |= asks;
-		b->contested = true;
-		return (struct accept_step){b, b->level > level, true, asks};
+	uint8_t level = b->level;
+	d->judged++;
+	if (b->unsynced || !dag_has_ancestors(d, b))
+		return (struct accept_step){0};
+	if (level != MYSTICETI_ACCEPTED && may_claim && !claim_try(d, b, slot) && may_vote)
+		votes_judge(d, b);
+	if (b->level == MYSTICETI_ACCEPTED) {
+		dag_accept(d, b);
+		return (struct accept_step){
+		    b, b->level > level, b->contested && level < MYSTICETI_READY, false};
 	}
+	bool asks = may_vote && !b->polled && dag_trusts_any(d, b->backers);
+	if (!asks && b->level == level)
+		return (struct accept_step){0};
+	b->polled |= asks;
+	b->contested = true;
+	return (struct accept_step){b, b->level > level, true, asks};
+}
+
+/* Steps go round the pending blocks, so that liars' low ones are not judged anew before each. */
+struct accept_step
+accept_next(struct dag *d, uint64_t slot, enum accept_rights rights)
+{
+	uint32_t end = d->pending_count;
+	while (end > 0 && d->pending[end - 1]->round > d->top + 1)
+		end--;
+	uint32_t first = d->pending_next < end ? d->pending_next : 0;
+	for (uint32_t i = 0; i < end; i++) {
+		d->pending_next = first + i < end ? first + i : first + i - end;
+		struct accept_step step = block_judge(d, d->pending[d->pending_next], slot, rights);
+		if (step.block != NULL)
+			return step;
+	}
+	d->pending_next = 0;
 	return (struct accept_step){0};
 }

@@ -27,7 +27,7 @@ struct accept_step {
 /* Replay claims nothing, since the journal may yet show the claim of a twin. */
 enum accept_rights { ACCEPT_RESTORES, ACCEPT_CLAIMS, ACCEPT_VOTES };
 
-/* One step for the lowest pending block that allows it. `slot` is the last committed one. */
+/* One step for the next pending block that allows it. `slot` is the last committed one. */
 struct accept_step accept_next(struct dag *d, uint64_t slot, enum accept_rights rights);
 /* Counts a peer's vote on a pending block. False: its claim needs commits beyond `slot`. */
 bool accept_count(

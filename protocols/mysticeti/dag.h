@@ -109,6 +109,7 @@ struct dag {
 	struct dag_block **pending; /* sorted by round */
 	struct dag_author *authors;
 	uint32_t pending_count;
+	uint32_t pending_next; /* where accept_next() goes on */
 	uint16_t n;
 	uint32_t stuck; /* ticks without progress, while it is needed; set by the owner */
 	uint64_t top;	/* the highest round with blocks of a quorum, or that a checkpoint covers */
@@ -119,6 +120,7 @@ struct dag {
 	uint64_t twins;
 	uint64_t refused;
 	uint64_t evicted;
+	uint64_t judged; /* pending blocks, each time anew */
 };
 
 /*

@@ -608,9 +608,12 @@ mysticeti_on_vote(struct mysticeti *r, const struct message *m, struct outbox *o
 	if (vote.level == MYSTICETI_ACCEPTED)
 		name_take(r, ref, h);
 	if (b != NULL && !b->accepted) {
+		const replica_set before[] = {b->claims, b->echoes, b->readies};
 		if (!accept_count(b, h->sender, &vote, r->order.cursor.slot))
 			r->peers[h->sender].has_more = true;
-		r->may_accept = true;
+		/* Most are mere questions, and liars can make all replicas ask thousands. */
+		r->may_accept |=
+		    b->claims != before[0] || b->echoes != before[1] || b->readies != before[2];
 	}
 	if (b == NULL || b->level == MYSTICETI_UNVOTED || vote.asks == 0)
 		return;

@@ -283,6 +283,44 @@ a_liar_backs_as_many_twins_as_a_correct_replica(void)
 	CU_ASSERT(twin_is_taken(10 * N, 'b'));
 }
 
+/* Twins in every round, which all become ripe at once, and about which all peers then ask. */
+static void
+work_is_linear_in_what_liars_send(void)
+{
+	enum { ROUNDS = 10, TWINS = N };
+	static struct datum twins[ROUNDS * TWINS];
+	start((struct rig){.way = EVENT_MESSAGE});
+	r->own.round = UINT32_MAX; /* it proposes nothing */
+	for (uint64_t round = 1; round <= ROUNDS + 1; round++)
+		round_give(round, "a:abcde b:abcde c:abcde d:abcde e:abcde");
+	for (uint32_t i = 0; i < ROUNDS * TWINS; i++) {
+		twins[i] = block_at(2 + i / TWINS, "f:abcde", 0);
+		twins[i].header.digest[1] = (uint8_t)i;
+		cite(&twins[i], 'g', (uint8_t)(1 + i / TWINS));
+		dag_back(&r->dag, dag_ref_of(&twins[i].header), author_of('g'));
+		CU_ASSERT(give(twins[i], false));
+	}
+	CU_ASSERT_EQUAL_FATAL(r->dag.pending_count, ROUNDS * TWINS);
+	uint64_t before = r->dag.judged;
+	round_give(1, "g");
+	timers_run();
+	CU_ASSERT_FATAL(r->dag.pending_count >= ROUNDS * (TWINS - 1));
+	for (uint32_t i = 0; i < r->dag.pending_count; i++) {
+		const struct dag_block *b = r->dag.pending[i];
+		struct mysticeti_vote vote = {
+		    .author = b->author, .claimant = MYSTICETI_NOBODY, .asks = 1};
+		const struct draft draft = {
+		    .type = MYSTICETI_VOTE, .body_size = sizeof(vote), .view = b->round};
+		struct datum question = {.header = member_header(&r->me, author_of('b'), &draft)};
+		CU_ASSERT(b->polled);
+		memcpy(vote.digest32, b->message->digest, 32);
+		memcpy(question.body, &vote, sizeof(vote));
+		CU_ASSERT(give(question, false));
+		timers_run();
+	}
+	CU_ASSERT(r->dag.judged - before <= 6ULL * ROUNDS * TWINS);
+}
+
 static void
 a_stall_ends_the_suspicion(void)
 {
@@ -408,6 +446,7 @@ static const struct unit_story stories[] = {
 	a_lost_state_keeps_its_claims_and_loses_its_votes},
     {"only votes count, and replays cost nothing", only_votes_count_and_replays_cost_nothing},
     {"a flood evicts no correct history", a_flood_evicts_no_correct_history},
+    {"work is linear in what liars send", work_is_linear_in_what_liars_send},
     {"a liar backs as many twins as a correct replica",
 	a_liar_backs_as_many_twins_as_a_correct_replica},
     {"a stall ends the suspicion", a_stall_ends_the_suspicion},

@@ -241,6 +241,9 @@ change_forget(struct pbft *r, uint16_t replica, struct change *c)
 {
 	if (c->view == 0 || !lives_is_former(&r->lives, replica, c->life))
 		return;
+	/* A liar could tell of another batch in each life, so that no fetch is ever given up. */
+	if (c->view == r->me.view)
+		r->withheld |= replica_bit(replica);
 	c->view = 0;
 	r->asked[replica] = 0;
 }

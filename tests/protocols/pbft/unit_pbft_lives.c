@@ -251,6 +251,66 @@ journal_without_endorsements_resumes(void)
 	expect_written(0x3d, 2);
 }
 
+/* Replica 0, which is cut off, shows its next batch to one backup, as that of slot 1. */
+static struct packet
+proposal_show(uint16_t client, uint16_t backup)
+{
+	struct packet p =
+	    packet_forge(client, (struct draft){.type = MESSAGE_REQUEST, .seq = 1, .body_size = 8});
+	packet_seal(&p.header, KEY_CLIENT + client, 0);
+	rig_give(0, p);
+	rig_wait(2);
+	p = rig.nodes[0].last[PBFT_PRE_PREPARE];
+	p.header.seq = 1;
+	for (uint32_t at = proof_size(p.header.proof, rig.config.replicas_count); at > 0;
+	     at -= MAC_SIZE)
+		toy_proof(0, &p.header, p.bytes + p.header.size - at, MAC_SIZE);
+	rig_give(backup, p);
+	return p;
+}
+
+/* In each new life the liar says that it has prepared the other of two batches that nobody gives.
+ */
+static void
+swapped_changes_hold_no_view_up(void)
+{
+	rig_open(1, false);
+	rig.cut_off = replica_bit(0);
+	rig.lossy = 1ull << PBFT_FETCH | 1ull << PBFT_PRE_PREPARE;
+	const struct packet batches[] = {proposal_show(CLIENT, 2), proposal_show(CLIENT + 1, 3)};
+	CU_ASSERT_FATAL(!digest_equal(batches[0].header.digest, batches[1].header.digest));
+	const struct pbft *primary = RIG_REPLICA(1);
+	for (uint64_t life = 2;
+	     life < 2 + rig.config.view_timeout_ns / TICK_NS && primary->made == 0; life++) {
+		struct {
+			struct view_change_head head;
+			struct view_change_entry entries[3];
+		} body = {{.life = life,
+			      .checkpoints_count = 1,
+			      .prepared_count = 1,
+			      .preprepared_count = 1},
+		    {{0}, {.seq = 1}, {.seq = 1}}};
+		memcpy(body.entries[0].digest32, primary->checkpoints.stable32, 32);
+		for (uint32_t i = 1; i < 3; i++)
+			memcpy(body.entries[i].digest32, batches[life % 2].header.digest, 32);
+		rig_give(1, packet_forge(0, (struct draft){.type = PBFT_LIFE,
+						.proof = PROVEN_BY(PROOF_SIGNATURE),
+						.seq = life}));
+		rig_give(1, packet_forge(0, (struct draft){.type = PBFT_VIEW_CHANGE,
+						.proof = PROVEN_BY(PROOF_SIGNATURE),
+						.view = 1,
+						.body = &body,
+						.body_size = sizeof(body)}));
+		if (life == 2) {
+			leaves(2);
+			leaves(3);
+			CU_ASSERT_FATAL(primary->me.view == 1 && primary->made == 0);
+		}
+		rig_wait(1);
+	}
+	CU_ASSERT_EQUAL(primary->made, 1);
+}
+
 static const struct unit_story stories[] = {
     {"a replica that missed a recovery does not undo a write",
 	unaware_replica_does_not_undo_a_write},
@@ -260,6 +320,7 @@ static const struct unit_story stories[] = {
     {"a view whose set is revoked ends soon", revoked_set_ends_its_view_soon},
     {"a liar's lives spoil one view of each primary", liar_spoils_each_primary_once},
     {"a second recovery is answered at once", second_recovery_is_answered_at_once},
+    {"VIEW-CHANGEs that new lives swap hold no view up", swapped_changes_hold_no_view_up},
     {"late replicas enter a view with f replicas down", late_replicas_enter},
     {"an endorsement outlasts a restart from disk", endorsement_outlasts_a_restart},
     {"a replica that entered a view and restarted counts as having left",

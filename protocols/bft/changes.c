@@ -122,9 +122,14 @@ changes_suspect(const struct changes *c, const struct lives *lives, replica_set 
 uint64_t
 changes_wait_ns(const struct changes *c, uint64_t timeout_ns, replica_set heard)
 {
-	if ((heard & ~changes_held(c)) != 0)
-		return timeout_ns / 4;
-	return min_u64(timeout_ns / 4, c->me->config.view_timeout_ns / 2);
+	/* One revocation is most likely a restart. If they go on, the network may need more time.
+	 */
+	uint32_t doublings = min_u32(c->spoiled, BACKOFF_DOUBLINGS_MAX);
+	for (uint32_t i = 0; i < c->me->config.replicas_count; i++)
+		doublings = c->unserved[i] != 0 ? BACKOFF_DOUBLINGS_MAX : doublings;
+	if ((heard & ~changes_held(c)) == 0)
+		doublings = 0;
+	return min_u64(timeout_ns / 4, c->me->config.view_timeout_ns / 2 << doublings);
 }
 
 /* The digest that `offered` has for this member. */
@@ -179,9 +184,16 @@ changes_wants(const struct changes *c, const struct message_header *h)
 }
 
 uint8_t *
-changes_write(struct changes *c, replica_set members, uint8_t *digests)
+changes_write(struct changes *c, const struct lives *lives, replica_set members, uint8_t *digests)
 {
 	uint8_t *at = digests;
+	uint64_t last = 0;
+	bool revoked = false;
+	for (uint32_t i = 0; i < c->me->config.replicas_count; i++)
+		last = max_u64(last, c->named[i].view);
+	for (uint32_t i = 0; i < c->me->config.replicas_count && last != 0; i++)
+		revoked |= c->named[i].view == last && lives_is_former(lives, i, c->named[i].life);
+	c->spoiled = revoked ? c->spoiled + 1 : 0;
 	for (replica_set left = members; left != 0; left &= left - 1, at += 32) {
 		const struct change *member = &c->now[set_first(left)];
 		c->named[set_first(left)] = (struct naming){member->view, member->life};

@@ -38,6 +38,8 @@ struct changes {
 	struct change offered;		      /* the NEW-VIEW of a view that has not begun here */
 	replica_set wanted;		      /* whose VIEW-CHANGEs `offered` lacks, mask */
 	struct naming named[BFT_REPLICAS_MAX];
+	uint32_t
+	    spoiled; /* own sets in a row that were revoked; the protocol ends it by progress */
 	uint64_t unserved[BFT_REPLICAS_MAX]; /* the protocol's: the last view that it held up */
 };
 
@@ -88,7 +90,8 @@ bool changes_own_set_is_revoked(const struct changes *c);
 /* Does `offered` lack this very VIEW-CHANGE? A liar may sign several for one view. */
 bool changes_wants(const struct changes *c, const struct message_header *h);
 /* Writes the digests of these members' VIEW-CHANGEs, for the own NEW-VIEW. Returns their end. */
-uint8_t *changes_write(struct changes *c, replica_set members, uint8_t *digests);
+uint8_t *changes_write(
+    struct changes *c, const struct lives *lives, replica_set members, uint8_t *digests);
 /* Sends the VIEW-CHANGE of the first replica in *owed, if it is here, and clears that bit. */
 void changes_relay(const struct changes *c, replica_set *owed, replica_set to, struct outbox *out);
 

@@ -165,7 +165,7 @@ new_view_make(struct pbft *r, struct outbox *out)
 	};
 	uint8_t *body = member_send(&r->me, r->me.everybody, &draft, out);
 	memcpy(body, &head, sizeof(head));
-	body = changes_write(&r->changes, members, body + sizeof(head));
+	body = changes_write(&r->changes, &r->lives, members, body + sizeof(head));
 	memcpy(body, d->chosen32, d->chosen_count * 32);
 }
 

@@ -218,6 +218,8 @@ view_change_begin(struct pbft *r, uint64_t view, const char *cause, struct outbo
 		    (r->heartbeat.slow & replica_orderer(r)) != 0;
 	if (r->active && !slow && !resignation_ends(&r->heartbeat.resignation, &r->me, r->me.view))
 		signing_on_failure(&r->signing, &r->requests, r->backoff.doublings, out);
+	if (r->active && replica_leads(r) && r->backoff.progress > 0)
+		r->changes.spoiled = 0;
 	r->me.view = view;
 	r->active = false;
 	r->full_ns = 0;

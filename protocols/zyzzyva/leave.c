@@ -43,6 +43,8 @@ leave_begin(struct zyzzyva *r, uint64_t view, const char *cause, struct outbox *
 		backoff_on_failure(&r->backoff, BACKOFF_DOUBLINGS_MAX);
 	if (r->active && !resignation_ends(&r->heartbeat.resignation, &r->me, r->me.view))
 		signing_on_failure(&r->signing, &r->requests, r->backoff.doublings, out);
+	if (r->active && replica_leads(r) && r->backoff.progress > 0)
+		r->changes.spoiled = 0;
 	r->me.view = view;
 	r->unkept |= NEWS_STAND;
 	/* "stops accepting any messages other than [...] view changes": nothing is stated of
@@ -285,7 +287,7 @@ leave_new_view(struct zyzzyva *r, struct outbox *out)
 	r->made_ns = r->me.now_ns;
 	uint8_t *body = member_send(&r->me, r->me.everybody, &draft, out);
 	memcpy(body, &head, sizeof(head));
-	changes_write(&r->changes, members, body + sizeof(head));
+	changes_write(&r->changes, &r->lives, members, body + sizeof(head));
 }
 
 /* Has it neither begun here nor been offered? */

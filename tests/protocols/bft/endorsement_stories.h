@@ -173,6 +173,26 @@ liar_spoils_each_primary_once(void)
 	expect_written(ALL & ~rig.cut_off, count + 1);
 }
 
+/* After an outage a liar is heard, but sends no VIEW-CHANGE to replace that of a restarted one. */
+static inline void
+one_restart_delays_no_view_for_long(void)
+{
+	rig_open(1, false);
+	RIG_REPLICA(1)->changes.named[2] = (struct naming){.view = 1, .life = LIFE_FIRST};
+	rig_start(2, true);
+	rig_wait(150);
+	rig.lossy = 1ull << RIG_TYPE(VIEW_CHANGE) | 1ull << RIG_TYPE(STATUS);
+	for (uint16_t i = 0; i < rig.config.replicas_count; i++)
+		RIG_REPLICA(i)->backoff.doublings = BACKOFF_DOUBLINGS_MAX;
+	leaves(1);
+	rig_give(1, leaves(0));
+	rig_give(1, leaves(2));
+	CU_ASSERT_EQUAL_FATAL(RIG_REPLICA(1)->made, 0);
+	rig_wait((uint32_t)(2 * rig.config.view_timeout_ns / TICK_NS));
+	CU_ASSERT_FATAL(set_has(RIG_REPLICA(1)->heartbeat.alive, 3));
+	CU_ASSERT_EQUAL(RIG_REPLICA(1)->made, 1);
+}
+
 /* A replica loses its memory again before its first recovery has had an answer. */
 static inline void
 second_recovery_is_answered_at_once(void)

@@ -319,6 +319,7 @@ static const struct unit_story stories[] = {
     {"a view begins after a recovery with f replicas down", view_begins_with_f_down},
     {"a view whose set is revoked ends soon", revoked_set_ends_its_view_soon},
     {"a liar's lives spoil one view of each primary", liar_spoils_each_primary_once},
+    {"one restart delays no view for long", one_restart_delays_no_view_for_long},
     {"a second recovery is answered at once", second_recovery_is_answered_at_once},
     {"VIEW-CHANGEs that new lives swap hold no view up", swapped_changes_hold_no_view_up},
     {"late replicas enter a view with f replicas down", late_replicas_enter},

@@ -58,21 +58,34 @@ vote_screen(const struct chain *r, const struct message *m, struct claims *claim
 	return VERDICT_STEP;
 }
 
+/* False: the tally has too few votes for this. */
+static bool
+qc_try(struct chain *r, const struct qc_head *head, struct outbox *out)
+{
+	if (!qc_assemble(&r->me, r->votes, head, &r->made))
+		return false;
+	r->figures.qcs++;
+	struct qc qc = qc_of_kept(&r->made);
+	if (chain_admits(r, &qc, 0, out))
+		chain_on_qc(r, &qc, out);
+	return true;
+}
+
 void
 vote_on_message(struct chain *r, const struct event *event, struct outbox *out)
 {
 	const struct message *m = event->message;
 	const struct message_header *h = m->header;
-	if (!m->own && event->claims_count == 0) {
-		/* It was surplus, and so nobody knows whether it is good: it may be needed. */
-		if (h->view > r->high.head.view)
-			outbox_relay(out, outbox_send(out, own_bit(r)), h);
-		else
-			r->figures.votes_late++;
+	const struct signed_vote vote = vote_of(h, m->proof);
+	if (m->own || event->claims_count != 0) {
+		vote_record(r, &vote, out);
 		return;
 	}
-	const struct signed_vote vote = vote_of(h, m->proof);
-	vote_record(r, &vote, out);
+	/* It was surplus, so it is unverified. It comes again only while it may be needed. */
+	if (h->view <= r->high.head.view)
+		r->figures.votes_late++;
+	else if (!qc_try(r, &vote.head, out))
+		outbox_relay(out, outbox_send(out, own_bit(r)), h);
 }
 
 /* A vote may come before the proposal, so nothing is asked of the block. */
@@ -87,12 +100,7 @@ vote_record(struct chain *r, const struct signed_vote *vote, struct outbox *out)
 	r->figures.conflicts += result == TALLY_CONFLICT;
 	if (result != TALLY_NEW && (result != TALLY_REPEATED || RULE(CHAIN_VOTES_TWICE)))
 		return;
-	if (!qc_assemble(&r->me, r->votes, &vote->head, &r->made))
-		return;
-	r->figures.qcs++;
-	struct qc qc = qc_of_kept(&r->made);
-	if (chain_admits(r, &qc, 0, out))
-		chain_on_qc(r, &qc, out);
+	qc_try(r, &vote->head, out);
 }
 
 /* Only the very same signature needs no proof, or the QC could not be passed on. */

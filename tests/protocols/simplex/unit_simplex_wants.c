@@ -304,12 +304,45 @@ fetch_restores_the_candidates_branch(void)
 	CU_ASSERT(r->whole && r->voted == 7 && r->high.head.view == 5);
 }
 
+/* Replica 3 gets a view's votes after its TC, and before its block. Then a liar forges another. */
+static void
+surplus_vote_does_not_circle(void)
+{
+	const uint16_t voters[] = {0, 1, 2, 4, 5};
+	struct packet votes[5];
+	rig_open(2, false);
+	const struct chain *r = (const struct chain *)rig.nodes[3].me;
+	rig.tampering = true;
+	rig.lossy = 1ULL << CHAIN_VOTE;
+	rig.nodes[3].deaf = rig.nodes[6].deaf = replica_bit(1);
+	rig_request(r->me.everybody);
+	rig_wait(1);
+	for (uint32_t i = 0; i < 5; i++)
+		votes[i] = rig.nodes[voters[i]].last[CHAIN_VOTE];
+	rig.cut_off = replica_bit(1);
+	rig.lossy |= 1ULL << CHAIN_PROPOSAL;
+	for (uint32_t i = 0; i < 1000 && r->view < 2; i++)
+		rig_wait(1);
+	for (uint32_t i = 0; i < 5; i++)
+		rig_give(3, votes[i]);
+	rig_wait(3);
+	CU_ASSERT_FATAL(r->view == 2 && r->high.head.view == 0);
+	votes[0].header.sender = 6;
+	node_hear(&rig.nodes[3], &votes[0], false);
+	for (uint32_t i = rig.delivered; i < rig.queued; i++) {
+		const struct message_header *h = &rig.queue[i % QUEUE_MAX].header;
+		CU_ASSERT_FALSE(h->type == CHAIN_VOTE && h->sender == 6);
+	}
+	CU_ASSERT_EQUAL(r->high.head.view, 1);
+}
+
 static const struct unit_story stories[] = {
     {"a fetch restores the candidate's branch", fetch_restores_the_candidates_branch},
     {"a journalled QC keeps its branch", journalled_qc_keeps_its_branch},
     {"empty rivals leave room", empty_rivals_leave_room},
     {"fetched rivals starve no branch", fetched_rivals_starve_no_branch},
     {"a retreat to genesis outlasts a restart", retreat_to_genesis_outlasts_a_restart},
+    {"a surplus vote does not circle", surplus_vote_does_not_circle},
     {"replay evicts the stable block", replay_evicts_the_stable_block},
     {"stale finalizations stop no fetch", stale_finalizations_stop_no_fetch},
     {"a transferred state stands for no filler", transferred_state_stands_for_no_filler},

@@ -65,8 +65,10 @@ durable_is_settled(const struct durable *d)
 static void
 envelopes_return(struct durable *d, struct send *sends, uint32_t count)
 {
-	for (uint32_t i = 0; i < count; i++)
+	for (uint32_t i = 0; i < count; i++) {
 		sends[i].large = 1;
+		sends[i].to = 0;
+	}
 	if (count > 0)
 		d->io.transmit(d->io.self, sends, count);
 }

@@ -41,6 +41,11 @@ enum {
 
 static struct sim_node *running; /* the node whose burst it is */
 
+struct envelope {
+	struct packet *large; /* a copy of the message that it stands for, until that may leave */
+	_Alignas(16) uint8_t bytes[];
+};
+
 /*
  * A shard's prover: sim_crypto_ops(), with an ear for the oracle, and a word from liars. Messages
  * that have just been sealed are in the order in which the replica decided on them; after that
@@ -60,8 +65,13 @@ seal(struct crypto *crypto, struct send *sends, uint32_t count)
 		invariants_sealed(node, &sends[i]);
 		if (lies && sends[i].large != 0)
 			lie_send_large(node, &sends[i]);
-		else if (node->correct && node->replica != NULL && node->disk == NULL)
+		if (!node->correct || node->replica == NULL)
+			continue;
+		if (node->disk == NULL)
 			oracle_sent(&node->sim->oracle, node->identity, sends[i].header);
+		else if (sends[i].large != 0)
+			((struct envelope *)sends[i].owner)->large =
+			    packet_make(sends[i].header, sends[i].header->size);
 	}
 }
 
@@ -103,10 +113,11 @@ refill(void *self, struct send *sends, uint32_t count)
 	struct sim_spares *spares = &unit->node->sim->spares;
 	uint32_t size = unit->node->sim->plan.envelope_size;
 	for (uint32_t i = 0; i < count; i++) {
-		void *envelope =
-		    spares->count > 0 ? spares->envelopes[--spares->count] : malloc(size);
+		struct envelope *envelope = spares->count > 0 ? spares->envelopes[--spares->count]
+							      : malloc(sizeof(*envelope) + size);
 		check(envelope != NULL);
-		sends[i].header = envelope;
+		envelope->large = NULL;
+		sends[i].header = (void *)envelope->bytes;
 		sends[i].owner = envelope;
 		sends[i].capacity = size;
 	}
@@ -115,9 +126,11 @@ refill(void *self, struct send *sends, uint32_t count)
 }
 
 static void
-envelope_free(struct sim_unit *unit, void *envelope)
+envelope_free(struct sim_unit *unit, struct envelope *envelope)
 {
 	unit->envelopes_out--;
+	if (envelope->large != NULL)
+		packet_release(envelope->large);
 	if (EXACT) {
 		free(envelope);
 		return;
@@ -173,7 +186,10 @@ transmit(void *self, struct send *sends, uint32_t count)
 	struct sim_node *node = unit->node;
 	for (uint32_t i = 0; i < count; i++) {
 		struct send *s = &sends[i];
-		/* A large message went to the segmenter; its envelope is empty. */
+		const struct packet *large = ((struct envelope *)s->owner)->large;
+		/* A large message went to the segmenter; its envelope has waited for the disk. */
+		if (large != NULL && s->to != 0)
+			oracle_sent(&node->sim->oracle, node->identity, (const void *)large->data);
 		if (s->large == 0) {
 			check(s->to == 0 || set_last(s->to) < node->sim->replicas_count +
 								  node->sim->sequencers_count);

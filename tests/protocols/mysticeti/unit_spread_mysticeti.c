@@ -112,14 +112,20 @@ claim_brings_its_commit(void)
 	return right;
 }
 
-/* More blocks than fit a queue of names come before the deciding one. */
+/*
+ * More blocks than fit a queue of names come before the deciding one. So many twins take more
+ * equivocators than this small cluster has, since each has a limit.
+ */
 static void
 uncited_blocks_do_not_put_off_the_deciding_one(void)
 {
 	private_commit();
 	rig.way = EVENT_REMEMBERED;
 	for (uint8_t i = 1; i <= (uint8_t)(4 * MYSTICETI_NAMES); i++) {
-		struct datum twin = block_at(2, "f:acdef", 0);
+		char text[] = "f:acdef";
+		text[0] = "cdfg"[i % 4];
+		struct datum twin = block_at(1 + i / 4 % 2, text, 0);
+		twin.header.size = sizeof(twin.header) + mysticeti_batch_at(N) + SIGNATURE_SIZE;
 		twin.header.digest[1] = i;
 		CU_ASSERT(give(twin, false));
 	}

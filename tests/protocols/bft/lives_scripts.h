@@ -125,6 +125,10 @@ ever_new_lives(uint16_t faults)
 	replica_set correct = s.rules[2].from;
 	s.id = "ever new lives";
 	s.story = "liars begin a new life during each view change";
+	/* All liars spoil the first rotation together. */
+	s.horizon_ns = 300 * MS;
+	s.views_max = 2 * (3ULL * faults + 1);
+	s.timeouts_max = s.views_max << BACKOFF_DOUBLINGS_MAX;
 	s.rules[0] = (struct scenario_rule){.type = LIVES_TYPE(VIEW_CHANGE),
 	    .from = s.faulty,
 	    .act = SCENARIO_MUTATE,

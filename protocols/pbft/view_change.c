@@ -178,7 +178,11 @@ view_change_on_timer(struct pbft *r, struct outbox *out)
 		    "leaves view %lu for %lu, executed %lu: its primary resigns", out);
 		return;
 	}
-	if (patience_ends(r) <= r->me.now_ns && (siblings_are_late(r) || network_is_late(r))) {
+	/* Else instances would find out one after the other that they need a dead replica. */
+	bool viable = heartbeat_may_be_viable(
+	    &r->heartbeat, r->backoff.doublings, COLUMN(r->asked, r->me.config.replicas_count));
+	if (patience_ends(r) <= r->me.now_ns &&
+	    ((siblings_are_late(r) && viable) || network_is_late(r))) {
 		/* This instance's primary is not to blame: the wait begins anew. */
 		if (network_is_late(r) || excuse_take(r))
 			r->requests.head_ns = r->me.now_ns;

@@ -150,7 +150,7 @@ liar_spoils_each_primary_once(void)
 	struct view_change_head *head = (void *)(change.bytes + sizeof(change.header));
 	uint32_t spoiled = 0;
 	rig_request(ALL & ~rig.cut_off);
-	for (uint64_t view = 1; view <= 2 * count && rig.nodes[1].written == 0; view++) {
+	for (uint64_t view = 1; view <= 2ULL * count && rig.nodes[1].written == 0; view++) {
 		uint16_t primary = (uint16_t)(view % count);
 		if (primary == 0)
 			continue;

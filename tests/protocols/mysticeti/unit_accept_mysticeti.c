@@ -267,7 +267,7 @@ a_flood_evicts_no_correct_history(void)
 	round_give(3, "f:abcde");
 	for (uint32_t i = 1; i < 10 * N; i++)
 		CU_ASSERT(twin_is_taken(i, 'g'));
-	CU_ASSERT(r->dag.evicted >= 9 * N);
+	CU_ASSERT(r->dag.evicted >= 9ULL * N);
 	CU_ASSERT(block_of('b', 4) != NULL && block_of('f', 3) != NULL);
 }
 

@@ -171,9 +171,15 @@ changes_endorsable(struct changes *c, const struct lives *lives)
 bool
 changes_own_set_is_revoked(const struct changes *c)
 {
-	return c->offered.view != 0 && c->offered.view == c->me->view &&
-	       c->offered.message->sender == c->me->config.self &&
-	       (change_members(c, &c->offered) & ~changes_held(c)) != 0;
+	if (c->offered.view == 0 || c->offered.view != c->me->view ||
+	    c->offered.message->sender != c->me->config.self)
+		return false;
+	for (replica_set left = change_members(c, &c->offered); left != 0; left &= left - 1) {
+		uint32_t i = set_first(left);
+		if (c->now[i].view != c->me->view || c->now[i].life != c->named[i].life)
+			return true;
+	}
+	return false;
 }
 
 bool

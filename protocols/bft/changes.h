@@ -85,7 +85,7 @@ change_members(const struct changes *c, const struct change *new_view)
 bool changes_complete(struct changes *c);
 /* The same, and none of it is of a former life, be it of this replica: see endorsements.h. */
 bool changes_endorsable(struct changes *c, const struct lives *lives);
-/* Has this replica made `offered`, and since dropped a member as one of a former life? */
+/* Has this replica made `offered`, and has a member's new life since voided its VIEW-CHANGE? */
 bool changes_own_set_is_revoked(const struct changes *c);
 /* Does `offered` lack this very VIEW-CHANGE? A liar may sign several for one view. */
 bool changes_wants(const struct changes *c, const struct message_header *h);

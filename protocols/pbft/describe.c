@@ -41,6 +41,7 @@ static const struct protocol_rule rules[] = {
     MUTANT(PBFT_LIFE_UNSHARED, "--search"),
     MUTANT(PBFT_LIFE_UNTOLD, "--search"),
     MUTANT(PBFT_LISTS_AHEAD, "--search"),
+    MUTANT(PBFT_OWN_FORMER, "--search"),
     MUTANT(PBFT_SPOILER_NAMED, "--search"),
     MUTANT(PBFT_MAKERS_GONE, "--search"),
     MUTANT(PBFT_PREPARED_DROPPED, "--search"),

@@ -41,6 +41,7 @@ enum pbft_mutant {
 	PBFT_WINDOW_UNKEPT,	  /* votes leave before their window is on disk */
 	PBFT_SNAPSHOT_STABLE,	  /* a restart takes any snapshot for stable */
 	PBFT_RESTARTS_CLIMB,	  /* a restart between views asks for the next */
+	PBFT_OWN_FORMER,	  /* a former life's VIEW-CHANGE passes for the own one */
 	PBFT_MUTANTS_COUNT,
 };
 

@@ -454,6 +454,8 @@ enum verdict view_change_screen(
 void view_change_on_message(struct pbft *r, const struct message *m, struct outbox *out);
 /* Leaves the view for a higher one. */
 void view_change_begin(struct pbft *r, uint64_t view, const char *cause, struct outbox *out);
+/* For this view and of the present life, so that repair can relay it. */
+bool view_change_own_is_held(const struct pbft *r);
 void view_change_send(struct pbft *r, struct outbox *out);
 uint64_t view_change_deadline(const struct pbft *r);
 /* Between views: starts the wait for the NEW-VIEW once q replicas are known to have left. */

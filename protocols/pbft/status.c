@@ -270,7 +270,7 @@ status_tick(struct pbft *r, struct outbox *out)
 		r->new_view_due = true;
 	/* While it waits for endorsements, answers and lives come that change the verdict. */
 	r->offered_due = r->changes.offered.view != 0 && r->changes.wanted == 0;
-	if (!r->active && !r->silent && r->changes.now[r->me.config.self].view != r->me.view)
+	if (!r->active && !r->silent && !view_change_own_is_held(r))
 		r->change_due = true;
 	if (patient)
 		return;

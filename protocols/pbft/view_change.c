@@ -301,6 +301,20 @@ change_is_former(const struct pbft *r, const struct message *m)
 	       RULE(PBFT_FORMER_CHANGES);
 }
 
+/* The own are of use only where a NEW-VIEW names them: see changes_endorsable(). */
+static bool
+is_own_former(const struct pbft *r, uint16_t sender, uint64_t life)
+{
+	return sender == r->me.config.self && life < r->lives.own && RULE(PBFT_OWN_FORMER);
+}
+
+bool
+view_change_own_is_held(const struct pbft *r)
+{
+	const struct change *own = &r->changes.now[r->me.config.self];
+	return own->view == r->me.view && !is_own_former(r, r->me.config.self, own->life);
+}
+
 static uint32_t
 entries_p(const struct pbft *r, struct view_change_entry *list)
 {
@@ -380,6 +394,8 @@ view_change_send(struct pbft *r, struct outbox *out)
 	    .view = r->me.view,
 	    .seq = r->checkpoints.stable,
 	};
+	if (!view_change_own_is_held(r))
+		r->changes.now[r->me.config.self].view = 0;
 	remember_view(r, out);
 	uint8_t *body = member_send(&r->me, r->me.everybody, &draft, out);
 	struct view_change_entry *list = (void *)(body + sizeof(head));
@@ -406,8 +422,11 @@ view_change_screen(const struct pbft *r, const struct message *m, struct claims 
 	bool here = changes_find(&r->changes, h->sender, h->view) != NULL;
 	if (here && !changes_wants(&r->changes, h))
 		return VERDICT_DROP;
-	if (!view_change_parse(&config, h->view, m->body, m->body_size, &c) ||
-	    (change_is_former(r, m) && !changes_wants(&r->changes, h)))
+	if (!view_change_parse(&config, h->view, m->body, m->body_size, &c))
+		return VERDICT_DROP;
+	const struct view_change_head *head = (const void *)m->body;
+	if ((change_is_former(r, m) || is_own_former(r, h->sender, head->life)) &&
+	    !changes_wants(&r->changes, h))
 		return VERDICT_DROP;
 	claims_add_message(claims, m, h->sender, r->me.config.self);
 	return VERDICT_STEP;

@@ -193,12 +193,29 @@ refusal_judge(struct sim_node *node, const struct pbft *r)
 	obligation_judge(node, &o);
 }
 
+/* Peers drop a former life's VIEW-CHANGE, so it cannot make up for a lost one of this life. */
+static void
+own_change_judge(struct sim_node *node, const struct pbft *r)
+{
+	const struct change *own = &r->changes.now[node->index];
+	uint64_t *sound_tick = votes_word(&node->sim->oracle.votes,
+	    about(r->me.config.instance, ABOUT_OWN_CHANGE, node->index, r->me.config.nonce));
+	if (r->active || r->silent || r->change_due || own->view != r->me.view ||
+	    own->life >= r->lives.own || r->changes.offered.view == own->view)
+		*sound_tick = r->tick;
+	else if (r->tick > *sound_tick + 1)
+		sim_fail(node->sim,
+		    "lives: replica %u asks for view %" PRIu64 " in the name of a former life",
+		    node->index, own->view);
+}
+
 void
 state_pbft_views(struct sim_node *node, uint16_t instance)
 {
 	const struct pbft *r = node_machine(node, instance);
 	bool entered = is_first(node, r, &r->entered);
 	departure_judge(node, r);
+	own_change_judge(node, r);
 	state_dead_writer(node, &r->heartbeat, r->me.view, r->active ? 0 : r->me.view - 1);
 	if (node->sim->now_ns > node->sim->around.horizon_ns) {
 		entry_judge(node, r);

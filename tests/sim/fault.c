@@ -79,6 +79,7 @@ static const char *const names[FAULT_KINDS_COUNT] = {
     [FAULT_MIRROR] = "mirror",
     [FAULT_CHASE] = "chase",
     [FAULT_REPLAY_FLOOD] = "replay-flood",
+    [FAULT_REFLECT] = "reflect",
     [FAULT_MESSAGE_LOST] = "message-lost",
     [FAULT_MESSAGE_DUPLICATED] = "message-duplicated",
     [FAULT_MESSAGE_CORRUPTED] = "message-corrupted",

@@ -89,6 +89,7 @@ enum fault_kind {
 	FAULT_MIRROR,	    /* liars copy what `to` ask, garbled if `amount` is odd: lie_rerun.c */
 	FAULT_CHASE,	    /* liars put an old message behind each of `to` */
 	FAULT_REPLAY_FLOOD, /* likewise, and many before it */
+	FAULT_REFLECT,	    /* liars give each of `to` what it said in its former life */
 	/* One message: the amount-th of the link from `from` to `to`. */
 	FAULT_MESSAGE_LOST,
 	FAULT_MESSAGE_DUPLICATED,
@@ -266,13 +267,20 @@ fault_is_message(enum fault_kind kind)
 	return kind >= FAULT_MESSAGE_LOST;
 }
 
+/* These add authentic messages, and change none: lie_rerun.c. */
+static inline bool
+fault_is_replay(enum fault_kind kind)
+{
+	return kind == FAULT_RERUN || kind == FAULT_PREEMPT ||
+	       (kind >= FAULT_MIRROR && kind <= FAULT_REFLECT);
+}
+
 static inline bool
 fault_is_lie(enum fault_kind kind)
 {
 	return (kind >= FAULT_SILENT && kind <= FAULT_TWIN) ||
-	       (kind >= FAULT_CERTIFICATE && kind <= FAULT_INVENT) || kind == FAULT_RERUN ||
-	       kind == FAULT_HISTORY || kind == FAULT_PREEMPT || kind == FAULT_MIRROR ||
-	       kind == FAULT_CHASE || kind == FAULT_REPLAY_FLOOD;
+	       (kind >= FAULT_CERTIFICATE && kind <= FAULT_INVENT) || kind == FAULT_HISTORY ||
+	       fault_is_replay(kind);
 }
 
 /* Replicas may lose all that they know. */

@@ -254,9 +254,7 @@ lie_choose(struct sim_node *node, uint16_t to, const struct message_header *h, u
 		bool lie = fault_is_client(f->kind) ||
 			   (fault_is_lie(f->kind) && f->kind != FAULT_TWIN &&
 			       f->kind != FAULT_GENERATE && f->kind != FAULT_INVENT &&
-			       f->kind != FAULT_RERUN && f->kind != FAULT_HISTORY &&
-			       f->kind != FAULT_PREEMPT && f->kind != FAULT_MIRROR &&
-			       f->kind != FAULT_CHASE && f->kind != FAULT_REPLAY_FLOOD);
+			       f->kind != FAULT_HISTORY && !fault_is_replay(f->kind));
 		if (!lie || !set_has(f->from, node->index))
 			continue;
 		if (!set_has(deceived(sim, f, h), to) && f->kind != FAULT_PARTIAL_VECTOR)

@@ -3,7 +3,8 @@
  * FAULT_RERUN: liars pool authentic messages of every type, from all ages of the run, and replay
  * each type's sequence in its original order, several times per view timeout.
  * FAULT_PREEMPT: an old message arrives just before each new one of its sender and type, and may
- * use up the sender's share of answers.
+ * use up the sender's share of answers. FAULT_REFLECT: a restarted replica keeps getting its own
+ * former life's last message of each type.
  * FAULT_MIRROR: a liar sends a victim's question under its own name, and hands the victim the
  * answer first. A signature does not say whom a message is for. FAULT_CHASE: a victim's previous
  * message of a type arrives right behind each new one. FAULT_REPLAY_FLOOD: its first one does, and
@@ -14,7 +15,7 @@
 #include "sim.h"
 
 enum { PREEMPTS_PER_TIMEOUT = 64, FLOODS_PER_TIMEOUT = 64, FLOOD_COPIES = 256 };
-enum { STORM_PER_TIMEOUT = 4096 };
+enum { STORM_PER_TIMEOUT = 4096, REFLECTIONS_PER_TIMEOUT = 4 };
 
 static void
 keep(struct packet **place, struct packet *packet)
@@ -76,6 +77,21 @@ rush(struct sim *sim, uint16_t from, uint16_t to, struct packet *packet, const c
 	    &(struct arrival){.at_ns = sim->now_ns, .packet = packet, .from = from, .to = to});
 }
 
+static void
+reflect(struct sim *sim, const struct fault *f, uint16_t victim)
+{
+	for (uint32_t type = MESSAGE_PROTOCOL; type < SIM_RERUN_TYPES; type++) {
+		struct sim_said *s = &sim->reruns.said[victim][type];
+		struct packet *old = s->packets[PREEMPT_FORMER_LIFE];
+		if (old == NULL || sim->now_ns < s->reflect_ns)
+			continue;
+		s->reflect_ns =
+		    sim->now_ns + sim->options.view_timeout_ns / REFLECTIONS_PER_TIMEOUT;
+		old->references++;
+		rush(sim, set_first(f->from), victim, old, "old");
+	}
+}
+
 void
 lie_preempt(struct sim *sim, const struct sim_passage *passage)
 {
@@ -97,6 +113,8 @@ lie_preempt(struct sim *sim, const struct sim_passage *passage)
 	}
 	for (uint32_t i = 0; i < sim->active_count; i++) {
 		const struct fault *f = &sim->schedule.list[sim->active[i]];
+		if (f->kind == FAULT_REFLECT && set_has(f->to, passage->from))
+			reflect(sim, f, passage->from);
 		if (f->kind != FAULT_PREEMPT || !set_has(f->to, passage->from))
 			continue;
 		struct packet *old = said[f->amount % PREEMPT_AGES];

@@ -43,6 +43,7 @@ enum {
 	ABOUT_INCLUDED,
 	ABOUT_OFFERED,
 	ABOUT_ABANDONED,
+	ABOUT_OWN_CHANGE,
 };
 
 /* A key for the table of votes. Only `view` has room for a hash. */

@@ -823,6 +823,8 @@ long_ending_draw(struct drawer *d)
 		search_idle_ending(d);
 	else if (d->liars != 0 && chance(d, d->sim->options.auth == AUTH_SIGN ? 30 : 12))
 		search_laggard_ending(d);
+	else if (d->liars != 0 && d->model->amnesia && chance(d, 15))
+		search_reflection_ending(d);
 	else
 		return false;
 	return true;

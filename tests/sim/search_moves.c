@@ -195,6 +195,30 @@ search_setback_ending(struct drawer *d)
 }
 
 void
+search_reflection_ending(struct drawer *d)
+{
+	const struct fault_model *m = d->model;
+	replica_set victim = one_of(d, d->replicas & ~d->liars);
+	search_earlier_faults_end(d);
+	step_now(d, 3);
+	add(d, (struct fault){.kind = FAULT_ONE_WAY, .from = d->all, .to = d->clients});
+	add(d, (struct fault){.kind = FAULT_LOAD, .amount = d->sim->options.clients});
+	unheard_add(d, victim, ~(m->alarm | m->leaving));
+	wait_for(d, CUE_LEFT);
+	wait_ns(d, d->timeout_ns / 2);
+	step_now(d, 1);
+	add(d, (struct fault){.kind = FAULT_AMNESIA, .from = victim, .end_ns = m->delay_ns});
+	wait_ns(d, d->timeout_ns);
+	wait_for(d, CUE_RECOVERED);
+	step_now(d, 3);
+	lasting_add(d, (struct fault){.kind = FAULT_REFLECT, .from = d->liars, .to = victim});
+	add(d, (struct fault){.kind = FAULT_LOAD, .amount = d->sim->options.clients});
+	unheard_add(d, d->replicas, UINT32_MAX);
+	wait_for(d, CUE_LEFT);
+	wait_ns(d, d->timeout_ns);
+}
+
+void
 search_orphan_ending(struct drawer *d)
 {
 	const struct fault_model *m = d->model;

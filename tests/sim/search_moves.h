@@ -67,6 +67,8 @@ void search_orphan_ending(struct drawer *d);
 void search_disks_ending(struct drawer *d);
 /* Batches take several timeouts, while all other messages are quick. */
 void search_batches_ending(struct drawer *d);
+/* A replica leaves a view alone and forgets that. Liars remind it, and then the view fails. */
+void search_reflection_ending(struct drawer *d);
 /* A clock is off by seconds, and another replica is away for longer than that. */
 void search_clock_ending(struct drawer *d);
 /* search_lies.c: the liars take over a working cluster, and keep to one policy for good. */

@@ -379,8 +379,9 @@ enum { SIM_RERUN_TYPES = MESSAGE_PROTOCOL + 32, SIM_RERUN_AGES = 8 };
 /* Of one sender and type. */
 struct sim_said {
 	struct packet *packets[PREEMPT_AGES];
-	replica_set told; /* have had a replay, and get no other ... */
-	uint64_t next_ns; /* ... before this time */
+	replica_set told;    /* have had a replay, and get no other ... */
+	uint64_t next_ns;    /* ... before this time */
+	uint64_t reflect_ns; /* when its former life's is next due at the sender */
 };
 
 /* What liars replay on one link. */
@@ -747,7 +748,7 @@ void lie_remember(struct sim_node *node, struct packet *packet);
 void lie_rerun_note(struct sim *sim, struct packet *packet);
 void lie_rerun(struct sim_node *node, const struct fault *fault);
 void lie_rerun_free(struct sim *sim);
-/* For FAULT_PREEMPT: a message leaves; a node restarts. */
+/* For FAULT_PREEMPT and FAULT_REFLECT: a message leaves; a node restarts. */
 void lie_preempt(struct sim *sim, const struct sim_passage *passage);
 void lie_preempt_restart(const struct sim_node *node);
 /* For FAULT_MIRROR, FAULT_CHASE and FAULT_REPLAY_FLOOD: a message leaves. */

@@ -97,10 +97,10 @@ view_begins_with_f_down(void)
 /*
  * After an outage, the primary names a VIEW-CHANGE that only it holds, and its sender then loses
  * its memory. Either the primary hears of that, or the backups do. More time cannot make the view
- * begin.
+ * begin, nor can a VIEW-CHANGE of the new life.
  */
 static inline void
-set_is_revoked(bool at_primary)
+set_is_revoked(bool at_primary, bool replaced)
 {
 	const replica_set rest = ALL & ~replica_bit(0) & ~replica_bit(4);
 	rig_open(2, false);
@@ -120,9 +120,17 @@ set_is_revoked(bool at_primary)
 	for (uint16_t i = 1; i < rig.config.replicas_count; i++)
 		rig.nodes[i].deaf = (i == 1) != at_primary ? replica_bit(4) : 0;
 	rig.lossy |= 1ull << RIG_TYPE(VIEW_CHANGE);
+	struct packet change = rig.nodes[4].last[RIG_TYPE(VIEW_CHANGE)];
+	struct view_change_head *head = (void *)(change.bytes + sizeof(change.header));
 	rig_start(4, true);
 	rig_wait(2);
 	CU_ASSERT_EQUAL_FATAL(changes_find(changes, 4, 1) == NULL, at_primary);
+	if (replaced) {
+		head->life = RIG_REPLICA(4)->lives.own;
+		packet_seal(&change.header, 4, 0);
+		rig_give(1, change);
+		CU_ASSERT_PTR_NOT_NULL_FATAL(changes_find(changes, 4, 1));
+	}
 	rig.cut_off |= replica_bit(4);
 	rig.lossy = 0;
 	rig_wait((uint32_t)(8 * rig.config.view_timeout_ns / TICK_NS));
@@ -132,8 +140,54 @@ set_is_revoked(bool at_primary)
 static inline void
 revoked_set_ends_its_view_soon(void)
 {
-	set_is_revoked(true);
-	set_is_revoked(false);
+	set_is_revoked(true, false);
+	set_is_revoked(true, true);
+	set_is_revoked(false, false);
+}
+
+/* An outage loses the first VIEW-CHANGEs of all in `up`, and the next view needs each of them. */
+static inline void
+expect_service_after_outage(replica_set up)
+{
+	const uint32_t timeout = (uint32_t)(rig.config.view_timeout_ns / TICK_NS);
+	rig.cut_off = ALL;
+	rig_request(up);
+	rig_wait(2 * timeout);
+	rig.cut_off = ALL & ~up;
+	rig_wait(10 * timeout);
+	for (; up != 0; up &= up - 1)
+		CU_ASSERT_NOT_EQUAL(rig.nodes[set_first(up)].written, 0);
+}
+
+/* Two replicas get back what they sent before losing their memory. */
+static inline void
+own_former_change_is_replayed(void)
+{
+	rig_open(1, false);
+	const struct packet former[] = {leaves_and_forgets(2, 0), leaves_and_forgets(3, 0)};
+	rig_give(2, former[0]);
+	rig_give(3, former[1]);
+	expect_service_after_outage(0xe);
+}
+
+/* Without a liar: replica 6 has missed two recoveries, and relays the VIEW-CHANGEs that it holds.
+ */
+static inline void
+own_former_change_is_relayed(void)
+{
+	rig_open(2, false);
+	for (uint16_t i = 4; i < 6; i++) {
+		rig.cut_off = ALL & ~replica_bit(i) & ~replica_bit(6);
+		leaves(i);
+		rig.cut_off = replica_bit(6);
+		rig_start(i, true);
+		rig_wait(150);
+		CU_ASSERT_FATAL(!RIG_REPLICA(i)->silent && RIG_REPLICA(i)->me.view == 0);
+	}
+	leaves(6);
+	rig.cut_off = 0xf;
+	rig_wait(16);
+	expect_service_after_outage(0x7c);
 }
 
 /*

@@ -179,6 +179,8 @@ static const struct unit_story stories[] = {
     {"three sets with different former lives do not undo a write", three_sets_do_not_undo_a_write},
     {"a view begins after a recovery with f replicas down", view_begins_with_f_down},
     {"a view whose set is revoked ends soon", revoked_set_ends_its_view_soon},
+    {"a replayed former VIEW-CHANGE does not pass for the own", own_former_change_is_replayed},
+    {"nor does a relayed one", own_former_change_is_relayed},
     {"a liar's lives spoil one view of each primary", liar_spoils_each_primary_once},
     {"one restart delays no view for long", one_restart_delays_no_view_for_long},
     {"a second recovery is answered at once", second_recovery_is_answered_at_once},

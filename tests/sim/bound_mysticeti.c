@@ -463,8 +463,10 @@ wait_judge(struct sim_node *node, const struct mysticeti *r)
 {
 	bool lacks = false;
 	if (r->own.since_ns == 0 ||
-	    r->own.wait_ns <= r->me.config.round_trip_ns + ticks_ns(node->sim, 1))
+	    r->own.wait_ns <= r->me.config.round_trip_ns + ticks_ns(node->sim, 1)) {
+		(void)mark_since(node, MARK_WAIT, 0, r->repair.ticks);
 		return;
+	}
 	for (uint16_t i = 0; i < r->dag.n; i++)
 		lacks |= dag_find(&r->dag, (struct dag_ref){r->own.next - 1, i, NULL}) == NULL;
 	uint64_t state = with_seq(r->own.since_ns + lacks, r->figures.fetches);

@@ -585,7 +585,7 @@ static uint64_t
 adapt_timeouts(const struct sim *sim)
 {
 	uint64_t liars = set_count(sim->liars & set_below(sim->replicas_count));
-	return (1 + liars) * ADAPT_TIMEOUTS + sim->config->grace;
+	return (1 + liars) * ADAPT_TIMEOUTS + sim->service.excused + sim->config->grace;
 }
 
 /* False: the time is up first. */

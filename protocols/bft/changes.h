@@ -85,6 +85,13 @@ change_members(const struct changes *c, const struct change *new_view)
 bool changes_complete(struct changes *c);
 /* The same, and none of it is of a former life, be it of this replica: see endorsements.h. */
 bool changes_endorsable(struct changes *c, const struct lives *lives);
+/* The higher view that each replica has asked for; 0 if it has not. */
+static inline struct column
+changes_asked(const struct changes *c)
+{
+	return COLUMN_OF(c->next, view, c->me->config.replicas_count);
+}
+
 /* Has this replica made `offered`, and has a member's new life since voided its VIEW-CHANGE? */
 bool changes_own_set_is_revoked(const struct changes *c);
 /* Does `offered` lack this very VIEW-CHANGE? A liar may sign several for one view. */

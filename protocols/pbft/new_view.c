@@ -138,6 +138,9 @@ new_view_make(struct pbft *r, struct outbox *out)
 	/* The own copy may be late or lost. A second NEW-VIEW could contradict the first. */
 	if (r->made == r->me.view)
 		return;
+	/* Who was left out may be correct, and needed to outvote a liar's claim. */
+	if (r->withheld != 0 && !decide(&config, set, members_parse(r, members, set), d))
+		members = view_change_sound(r);
 	if (RULE(PBFT_SPOILER_NAMED))
 		members = members_trusted(r, members);
 	if (members == 0 || !decide(&config, set, members_parse(r, members, set), d)) {

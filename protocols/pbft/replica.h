@@ -255,10 +255,9 @@ struct pbft {
 	uint32_t kept;	     /* batches for the journal in this step */
 	uint64_t recovery;   /* 0: not known yet */
 	struct changes changes;
-	struct change entered;		  /* the NEW-VIEW that made this view */
-	uint64_t asked[BFT_REPLICAS_MAX]; /* the highest view that each has ever asked for */
-	uint64_t asked_max;		  /* of the others' */
-	struct decision decision;	  /* scratch */
+	struct change entered;	  /* the NEW-VIEW that made this view */
+	uint64_t asked_max;	  /* the highest view that another replica has ever asked for */
+	struct decision decision; /* scratch */
 	struct decision check_decision;
 
 	struct watch watch;

@@ -250,8 +250,8 @@ status_tick(struct pbft *r, struct outbox *out)
 	refuses &= r->me.now_ns >= r->signing.remembered_ns; /* else a client may be the cause */
 	churn_tick(&r->churn, &r->me, &r->backoff, r->me.view,
 	    !refuses && (r->active || !r->undecidable) &&
-		heartbeat_may_be_viable(&r->heartbeat, r->backoff.doublings,
-		    COLUMN(r->asked, r->me.config.replicas_count)));
+		heartbeat_may_be_viable(
+		    &r->heartbeat, r->backoff.doublings, changes_asked(&r->changes)));
 	if (r->active && replica_leads(r) && !r->silent && heartbeat_disk_is_slow(&r->heartbeat))
 		view_change_begin(r, r->me.view + 1,
 		    "leaves view %lu for %lu, executed %lu: its own disk is slow", out);

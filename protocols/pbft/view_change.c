@@ -39,7 +39,7 @@ view_change_new_view_size_max(const struct protocol_config *config)
 replica_set
 view_change_askers(const struct pbft *r, uint64_t view)
 {
-	return column_at_least(COLUMN(r->asked, r->me.config.replicas_count), view);
+	return column_at_least(changes_asked(&r->changes), view);
 }
 
 /* More time cures no wrong clock, bad MAC or undecidable set, though the primary is heard. */
@@ -51,8 +51,7 @@ timeout_ns(const struct pbft *r)
 	    (r->active ? r->refused > r->committed : r->undecidable))
 		doublings = HEARTBEAT_BACKOFF_FREE;
 	return max_u64(churn_timeout_ns(&r->churn, &r->me),
-	    heartbeat_timeout_ns(
-		&r->heartbeat, doublings, COLUMN(r->asked, r->me.config.replicas_count)));
+	    heartbeat_timeout_ns(&r->heartbeat, doublings, changes_asked(&r->changes)));
 }
 
 static bool
@@ -180,7 +179,7 @@ view_change_on_timer(struct pbft *r, struct outbox *out)
 	}
 	/* Else instances would find out one after the other that they need a dead replica. */
 	bool viable = heartbeat_may_be_viable(
-	    &r->heartbeat, r->backoff.doublings, COLUMN(r->asked, r->me.config.replicas_count));
+	    &r->heartbeat, r->backoff.doublings, changes_asked(&r->changes));
 	if (patience_ends(r) <= r->me.now_ns &&
 	    ((siblings_are_late(r) && viable) || network_is_late(r))) {
 		/* This instance's primary is not to blame: the wait begins anew. */
@@ -251,7 +250,6 @@ change_forget(struct pbft *r, uint16_t replica, struct change *c)
 	if (c->view == r->me.view)
 		r->withheld |= replica_bit(replica);
 	c->view = 0;
-	r->asked[replica] = 0;
 }
 
 static void
@@ -447,8 +445,8 @@ view_change_sound(const struct pbft *r)
 void
 view_change_join(struct pbft *r, struct outbox *out)
 {
-	uint64_t smallest = views_to_join(&r->me, COLUMN(r->asked, r->me.config.replicas_count));
-	uint64_t wanted = r->asked[replica_primary(r, r->me.view)];
+	uint64_t smallest = views_to_join(&r->me, changes_asked(&r->changes));
+	uint64_t wanted = r->changes.next[replica_primary(r, r->me.view)].view;
 	if (smallest != 0 && !r->silent) {
 		view_change_begin(
 		    r, smallest, "leaves view %lu for %lu, executed %lu: f + 1 others did", out);
@@ -506,13 +504,9 @@ view_change_on_message(struct pbft *r, const struct message *m, struct outbox *o
 		return;
 	}
 	bool kept = changes_add(&r->changes, m, head->life);
-	/* The request counts even if its message has no place. */
-	bool news = h->view > r->asked[h->sender];
-	if (news)
-		r->asked[h->sender] = h->view;
 	if (h->view > r->asked_max && h->sender != r->me.config.self)
 		r->asked_max = h->view;
-	if (!kept && !news)
+	if (!kept)
 		return;
 	changes_gathered(r);
 	if (h->view > r->me.view)

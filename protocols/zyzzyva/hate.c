@@ -41,7 +41,8 @@ patience_ends(const struct zyzzyva *r)
 	if (doublings > HEARTBEAT_BACKOFF_FREE &&
 	    (r->active ? r->refused > r->top : leave_new_view_is_lost(r)))
 		doublings = HEARTBEAT_BACKOFF_FREE;
-	uint64_t wait_ns = heartbeat_timeout_ns(&r->heartbeat, doublings, replica_asked(r));
+	uint64_t wait_ns =
+	    heartbeat_timeout_ns(&r->heartbeat, doublings, changes_asked(&r->changes));
 	wait_ns = max_u64(wait_ns, churn_timeout_ns(&r->churn, &r->me));
 	if (r->silent || r->moving || r->stranded)
 		return TIME_NEVER;

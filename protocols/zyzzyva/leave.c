@@ -184,7 +184,7 @@ leave_sound(const struct zyzzyva *r)
 void
 leave_join(struct zyzzyva *r, struct outbox *out)
 {
-	uint64_t smallest = views_to_join(&r->me, replica_asked(r));
+	uint64_t smallest = views_to_join(&r->me, changes_asked(&r->changes));
 	if (smallest != 0 && !r->silent)
 		leave_begin(
 		    r, smallest, "leaves view %lu for %lu, executed %lu: f + 1 others did", out);
@@ -202,7 +202,7 @@ changes_gathered(struct zyzzyva *r)
 		return;
 	/* Who has gone on to a higher view will not send one for this any more, but it left. */
 	replica_set left =
-	    changes_held(&r->changes) | column_at_least(replica_asked(r), r->me.view + 1);
+	    changes_held(&r->changes) | column_at_least(changes_asked(&r->changes), r->me.view + 1);
 	if (r->full_ns == 0 && quorum_count(left) >= r->me.quorum)
 		r->full_ns = r->me.now_ns;
 	if (quorum_count(leave_sound(r)) >= r->me.quorum && replica_leads(r) && !r->silent &&
@@ -318,8 +318,8 @@ leave_screen_new_view(const struct zyzzyva *r, const struct message *m)
 static bool
 view_is_plausible(const struct zyzzyva *r, uint64_t view)
 {
-	return !r->silent &&
-	       column_reached_by(replica_asked(r), quorum_weak(r->me.config.faults)) >= view;
+	return !r->silent && column_reached_by(changes_asked(&r->changes),
+				 quorum_weak(r->me.config.faults)) >= view;
 }
 
 void

@@ -179,7 +179,7 @@ rejoin_wish_own(struct zyzzyva *r, uint64_t seq)
 void
 rejoin_probe_quorum(struct zyzzyva *r)
 {
-	if (column_at_least(replica_asked(r), r->me.view + 1) != 0)
+	if (column_at_least(changes_asked(&r->changes), r->me.view + 1) != 0)
 		rejoin_wish_own(r, r->stable + r->window_log + r->interval);
 }
 

@@ -132,7 +132,8 @@ repair_tick(struct zyzzyva *r, struct outbox *out)
 	refuses &= r->me.now_ns >= r->signing.remembered_ns; /* else a client may be the cause */
 	churn_tick(&r->churn, &r->me, &r->backoff, r->me.view,
 	    !refuses && (r->active || !leave_new_view_is_lost(r)) &&
-		heartbeat_may_be_viable(&r->heartbeat, r->backoff.doublings, replica_asked(r)));
+		heartbeat_may_be_viable(
+		    &r->heartbeat, r->backoff.doublings, changes_asked(&r->changes)));
 	if (replica_speaks(r) && replica_leads(r) && heartbeat_disk_is_slow(&r->heartbeat))
 		leave_begin(r, r->me.view + 1,
 		    "leaves view %lu for %lu, executed %lu: its own disk is slow", out);

@@ -350,13 +350,6 @@ replica_speaks(const struct zyzzyva *r)
 	return r->active && !r->silent && !r->stranded;
 }
 
-/* The higher view that each replica has asked for; 0 if it has not. */
-static inline struct column
-replica_asked(const struct zyzzyva *r)
-{
-	return COLUMN_OF(r->changes.next, view, r->me.config.replicas_count);
-}
-
 /* How long a view may take that begins now, or one of its requests. */
 static inline uint64_t
 replica_timeout_ns(const struct zyzzyva *r)

@@ -170,10 +170,9 @@ own_former_change_is_replayed(void)
 	expect_service_after_outage(0xe);
 }
 
-/* Without a liar: replica 6 has missed two recoveries, and relays the VIEW-CHANGEs that it holds.
- */
+/* Replica 6 asks for view 1. It holds VIEW-CHANGEs of 4 and 5, whose recoveries it has missed. */
 static inline void
-own_former_change_is_relayed(void)
+two_recoveries_are_missed(void)
 {
 	rig_open(2, false);
 	for (uint16_t i = 4; i < 6; i++) {
@@ -185,6 +184,34 @@ own_former_change_is_relayed(void)
 		CU_ASSERT_FATAL(!RIG_REPLICA(i)->silent && RIG_REPLICA(i)->me.view == 0);
 	}
 	leaves(6);
+}
+
+/* The others go on to view 2. Replica 6 hears that of 4 and 5, and only then of their new lives. */
+static inline void
+late_life_voids_no_later_change(void)
+{
+	two_recoveries_are_missed();
+	rig.cut_off = replica_bit(0) | replica_bit(6);
+	rig.lossy = 1ull << RIG_TYPE(NEW_VIEW);
+	rig_request(0x3e);
+	for (uint32_t i = 0; i < 200 && RIG_REPLICA(1)->made == 0; i++)
+		rig_wait(1);
+	rig.cut_off |= replica_bit(1);
+	rig.lossy = 0;
+	rig_wait(160);
+	CU_ASSERT_EQUAL_FATAL(RIG_REPLICA(4)->me.view, 2);
+	for (uint16_t i = 4; i < 6; i++)
+		rig_give(6, rig.nodes[i].last[RIG_TYPE(VIEW_CHANGE)]);
+	for (uint16_t i = 4; i < 6; i++)
+		rig_give(6, rig.nodes[i].last[RIG_TYPE(LIFE)]);
+	expect_service_after_outage(0x7c);
+}
+
+/* Without a liar: replica 6 relays those VIEW-CHANGEs to their senders. */
+static inline void
+own_former_change_is_relayed(void)
+{
+	two_recoveries_are_missed();
 	rig.cut_off = 0xf;
 	rig_wait(16);
 	expect_service_after_outage(0x7c);

@@ -341,8 +341,9 @@ has_left_unheard(struct sim *sim)
 static bool
 has_left_heard(struct sim *sim)
 {
-	return machine_of(sim, 0, 0)->asked[2] == 1 && machine_of(sim, 1, 0)->asked[2] == 1 &&
-	       machine_of(sim, 3, 0)->asked[2] == 1;
+	return machine_of(sim, 0, 0)->changes.next[2].view == 1 &&
+	       machine_of(sim, 1, 0)->changes.next[2].view == 1 &&
+	       machine_of(sim, 3, 0)->changes.next[2].view == 1;
 }
 
 /* The first slot after a checkpoint that replica 2 meets when it has recovered. */

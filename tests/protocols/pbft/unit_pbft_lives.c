@@ -8,6 +8,7 @@
 #include "tests/protocols/bft/cluster_rig.h"
 
 #include "tests/protocols/bft/endorsement_stories.h"
+#include "tests/protocols/bft/shuffled_lives.h"
 
 static void
 view_leave(uint16_t replica, struct outbox *out)
@@ -311,6 +312,40 @@ swapped_changes_hold_no_view_up(void)
 	CU_ASSERT_EQUAL(primary->made, 1);
 }
 
+/* The primary drops a former VIEW-CHANGE of replica 4, and needs the new one against a liar's P. */
+static void
+recovered_replica_outvotes_a_liar(void)
+{
+	rig_open(2, false);
+	struct pbft *primary = RIG_REPLICA(1);
+	rig_give(1, leaves_and_forgets(4, replica_bit(1)));
+	rig.cut_off = ALL;
+	leaves(1);
+	rig_give(1, rig.nodes[4].last[PBFT_LIFE]);
+	CU_ASSERT_EQUAL_FATAL(primary->withheld, replica_bit(4));
+	uint64_t stable = primary->checkpoints.stable;
+	struct {
+		struct view_change_head head;
+		struct view_change_entry entries[3];
+	} body = {{.stable = stable,
+		      .life = LIFE_FIRST,
+		      .checkpoints_count = 1,
+		      .prepared_count = 1,
+		      .preprepared_count = 1},
+	    {{.seq = stable}, {.seq = stable + 1, .digest32 = {7}},
+		{.seq = stable + 1, .digest32 = {7}}}};
+	memcpy(body.entries[0].digest32, primary->checkpoints.stable32, 32);
+	rig_give(1, packet_forge(0, (struct draft){.type = PBFT_VIEW_CHANGE,
+					.proof = PROVEN_BY(PROOF_SIGNATURE),
+					.view = 1,
+					.seq = stable,
+					.body = &body,
+					.body_size = sizeof(body)}));
+	for (uint16_t i = 2; i < 6; i++)
+		rig_give(1, leaves(i));
+	CU_ASSERT_EQUAL(primary->made, 1);
+}
+
 static const struct unit_story stories[] = {
     {"a replica that missed a recovery does not undo a write",
 	unaware_replica_does_not_undo_a_write},
@@ -320,10 +355,13 @@ static const struct unit_story stories[] = {
     {"a view whose set is revoked ends soon", revoked_set_ends_its_view_soon},
     {"a replayed former VIEW-CHANGE does not pass for the own", own_former_change_is_replayed},
     {"nor does a relayed one", own_former_change_is_relayed},
+    {"a late LIFE voids no VIEW-CHANGE of that life", late_life_voids_no_later_change},
+    {"shuffled lives stall no view change", shuffled_lives_stall_no_view_change},
     {"a liar's lives spoil one view of each primary", liar_spoils_each_primary_once},
     {"one restart delays no view for long", one_restart_delays_no_view_for_long},
     {"a second recovery is answered at once", second_recovery_is_answered_at_once},
     {"VIEW-CHANGEs that new lives swap hold no view up", swapped_changes_hold_no_view_up},
+    {"a recovered replica outvotes a liar", recovered_replica_outvotes_a_liar},
     {"late replicas enter a view with f replicas down", late_replicas_enter},
     {"an endorsement outlasts a restart from disk", endorsement_outlasts_a_restart},
     {"a replica that entered a view and restarted counts as having left",

@@ -8,6 +8,7 @@
 #include "tests/protocols/bft/cluster_rig.h"
 
 #include "tests/protocols/bft/endorsement_stories.h"
+#include "tests/protocols/bft/shuffled_lives.h"
 
 static void
 view_leave(uint16_t replica, struct outbox *out)
@@ -122,7 +123,7 @@ recovered_replica_joins_those_who_left(void)
 	rig_start(0, false);
 	node_work(&rig.nodes[0]);
 	rig_deliver();
-	CU_ASSERT_FATAL(r->silent && column_at_least(replica_asked(r), 1) == 0x3);
+	CU_ASSERT_FATAL(r->silent && column_at_least(changes_asked(&r->changes), 1) == 0x3);
 	rig_wait(ZYZZYVA_TICKS_PER_TIMEOUT);
 	CU_ASSERT_FALSE_FATAL(r->silent);
 	rig_request(0xb);
@@ -181,6 +182,8 @@ static const struct unit_story stories[] = {
     {"a view whose set is revoked ends soon", revoked_set_ends_its_view_soon},
     {"a replayed former VIEW-CHANGE does not pass for the own", own_former_change_is_replayed},
     {"nor does a relayed one", own_former_change_is_relayed},
+    {"a late LIFE voids no VIEW-CHANGE of that life", late_life_voids_no_later_change},
+    {"shuffled lives stall no view change", shuffled_lives_stall_no_view_change},
     {"a liar's lives spoil one view of each primary", liar_spoils_each_primary_once},
     {"one restart delays no view for long", one_restart_delays_no_view_for_long},
     {"a second recovery is answered at once", second_recovery_is_answered_at_once},

@@ -134,9 +134,9 @@ replica_opening_look(struct replica *r, const struct replica_config *config)
 }
 
 /*
- * A machine that speculates may wait for slot 1 to be executed before it looks at any checkpoint.
- * So it hears what it would of a failed rollback, and then knows that it must fetch one. There is
- * one to fetch: f + 1 peers say so.
+ * A machine may wait for slot 1 to be executed before it looks at any checkpoint. So it hears what
+ * it would of a failed rollback, and then knows that it must fetch one. There is one to fetch: a
+ * correct peer says so.
  */
 void
 replica_opening_doubt(struct replica *r)
@@ -145,7 +145,7 @@ replica_opening_doubt(struct replica *r)
 	uint32_t count = 0;
 	for (replica_set gone = t->stay.gone; gone != 0; gone &= gone - 1)
 		count += t->asks[set_first(gone)].stable != 0;
-	if (r->opening_doubted || count <= t->faults)
+	if (r->opening_doubted || count <= (r->shard->byzantine ? t->faults : 0))
 		return;
 	r->opening_doubted = true;
 	r->forgetting = r->all;

@@ -77,6 +77,7 @@ void
 apply_moved(struct apply *a, const struct moved *moved, bool stable)
 {
 	a->moving = false;
+	a->opening_gone |= !moved->done && moved->seq == 0;
 	a->executed = moved->seq;
 	a->delivered = moved->seq;
 	if (stable && moved->seq > a->stable)

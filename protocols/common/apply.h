@@ -39,12 +39,27 @@ struct apply {
 	uint64_t checkpoint; /* the newest one */
 	uint8_t checkpoint32[32];
 	bool moving;	   /* EVENT_STATE is awaited, and nothing is delivered */
+	bool opening_gone; /* the engine has found the epoch's opening state neither here nor at a
+			      peer */
 	uint64_t fetching; /* the checkpoint of the last apply_fetch() */
 	struct apply_pace pace;
 	union apply_bookmark *bookmark; /* optional, the owner's: of the checkpoint under way */
 };
 
 void apply_init(struct apply *a, const struct member *me);
+
+/* Then it fetches any checkpoint, also one that its log reaches, and votes by its log meanwhile. */
+static inline bool
+apply_is_stateless(const struct apply *a)
+{
+	return a->opening_gone && a->executed == 0;
+}
+
+static inline bool
+apply_needs_state(const struct apply *a)
+{
+	return a->moving || apply_is_stateless(a);
+}
 
 /* Does the executor take another batch? */
 static inline bool

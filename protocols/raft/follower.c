@@ -126,7 +126,7 @@ reject(struct raft *r, struct outbox *out)
 	if (!progress_ask(&f->gap, &r->log, f->match + 1))
 		return;
 	const struct raft_reject wanted = {
-	    .last = raft_needs_snapshot(r) ? 0 : f->gap.end, .misses = r->apply.pace.misses};
+	    .last = apply_needs_state(&r->apply) ? 0 : f->gap.end, .misses = r->apply.pace.misses};
 	const struct draft draft = {.type = RAFT_APPEND_REJECT,
 	    .flags = SEND_FREE,
 	    .seq = f->match + 1,
@@ -149,7 +149,8 @@ raft_follow(struct raft *r, struct outbox *out)
 	raft_recovery_check(r, out);
 	if (raft_staged_is_next(r))
 		return;
-	if (raft_needs_snapshot(r) || (f->match < f->leader_last && has_room(r, f->match + 1)))
+	if (apply_needs_state(&r->apply) ||
+	    (f->match < f->leader_last && has_room(r, f->match + 1)))
 		reject(r, out);
 	if (r->recovering)
 		return;

@@ -241,8 +241,9 @@ raft_on_append_reply(struct raft *r, const struct message_header *h, struct outb
 }
 
 /*
- * A leader that cannot hear a sibling's leader executes nothing, and its full window stops every
- * replica. It hands over once that has lasted longer than the sibling's election would.
+ * A leader that cannot hear a sibling's leader, or lacks the epoch's opening state, executes
+ * nothing. Its full window stops every replica. It hands over once that has outlasted a sibling's
+ * election.
  */
 static void
 stall_watch(struct raft *r)
@@ -268,7 +269,7 @@ raft_leader_tick(struct raft *r, struct outbox *out)
 		outbox_note(out, "keeps leading term %lu: nobody has taken over", r->me.view, 0, 0);
 		l->successor = 0;
 	}
-	if (raft_has_siblings(r) && RULE(RAFT_LEADS_STALLED))
+	if ((raft_has_siblings(r) || r->apply.executed == 0) && RULE(RAFT_LEADS_STALLED))
 		stall_watch(r);
 	bool all = r->tick % RAFT_RESEND_TICKS == 0 || l->commit_sent < r->log.committed ||
 		   r->reads.confirmed < l->round;

@@ -79,8 +79,7 @@ struct raft {
 	bool recovery_unsynced;	 /* the end of a recovery is not on disk yet */
 	bool recovery_untold;	 /* the end of a recovery has yet to be reported */
 	uint64_t recovery_index; /* recovery ends when this is committed here; 0: not known yet */
-	bool stranded;	     /* it lacks the epoch's opening state, and peers have dropped that */
-	uint64_t offered_ns; /* when a leader last kept the snapshot that is being fetched */
+	uint64_t offered_ns;	 /* when a leader last kept the snapshot that is being fetched */
 
 	struct {
 		uint64_t terms, leaders, rejects, resent, snapshots, handovers;
@@ -170,7 +169,6 @@ void raft_follow(struct raft *r, struct outbox *out);
 
 void raft_snapshot_offer(const struct raft *r, replica_set to, struct outbox *out);
 void raft_on_install_snapshot(struct raft *r, const struct message *m, struct outbox *out);
-bool raft_needs_snapshot(const struct raft *r);
 /* Abandons the transfer in progress, and returns to the own last checkpoint. */
 void raft_snapshot_cancel(struct raft *r, struct outbox *out);
 void raft_on_state(struct raft *r, const struct moved *moved, struct outbox *out);

@@ -21,13 +21,6 @@ raft_snapshot_offer(const struct raft *r, replica_set to, struct outbox *out)
 	raft_send(r, to, draft, out);
 }
 
-/* The opening state may yet come from another peer, and then the log is applied after all. */
-bool
-raft_needs_snapshot(const struct raft *r)
-{
-	return r->apply.moving || (r->stranded && r->apply.executed == 0);
-}
-
 static bool
 log_contains(const struct log *log, struct log_id id)
 {
@@ -76,7 +69,7 @@ raft_on_install_snapshot(struct raft *r, const struct message *m, struct outbox 
 	if (log_contains(&r->log, id)) {
 		r->log.committed = max_u64(r->log.committed, id.seq);
 		r->following.match = max_u64(r->following.match, r->log.committed);
-		if (!raft_needs_snapshot(r))
+		if (!apply_needs_state(&r->apply))
 			return;
 	}
 	if (r->apply.moving && transfer_continues(r, snapshot->oldest, id.seq))
@@ -118,7 +111,6 @@ raft_on_state(struct raft *r, const struct moved *moved, struct outbox *out)
 	if (id.seq > r->log.committed)
 		log_reset(&r->log, id);
 	r->journal.incoming = (struct log_id){0};
-	r->stranded = !moved->done;
 	apply_moved(&r->apply, moved, true);
 	requests_moved(&r->requests);
 	r->following.match = max_u64(min_u64(r->following.match, r->log.last), r->log.committed);

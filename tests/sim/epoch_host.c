@@ -339,8 +339,10 @@ turn_try(struct host *h)
 	struct epoch *e = epoch_newest();
 	struct sim_node *node = h->phase == HOST_RUNNING ? node_of(h, h->epoch) : NULL;
 	const struct replica *r = lender_of(h);
-	bool own = r != NULL && is_frozen_for(r, e);
-	const struct state *lender = own ? NULL : opening_find(e);
+	bool chosen =
+	    e->stop_ns == FAULT_NEVER && set_has(world.stranding.stateless, host_index(h, e));
+	bool own = r != NULL && is_frozen_for(r, e) && !chosen;
+	const struct state *lender = own || chosen ? NULL : opening_find(e);
 	bool stateless = !own && e->started && (lender == NULL || world_chance(2));
 	host_wait(h, world.now_ns + e->sim.options.view_timeout_ns);
 	if (r == NULL || (!own && !stateless && lender == NULL))

@@ -70,6 +70,13 @@ static bool
 message_passes(void *self, struct sim *sim, struct sim_passage *p)
 {
 	const struct epoch *e = self;
+	const struct stranding *s = &world.stranding;
+	const struct message_header *h = (const void *)p->packet->data;
+	if (e->stop_ns == FAULT_NEVER && p->from != p->to &&
+	    (set_has(s->cut_off, p->from) || set_has(s->cut_off, p->to) ||
+		(set_has(s->starved, p->from) && h->type == MESSAGE_FETCH &&
+		    (h->seq != 0 || !s->opening_passes))))
+		return false;
 	return sim->now_ns >= e->isolated_until_ns ||
 	       ((e->isolated >> p->from ^ e->isolated >> p->to) & 1) == 0;
 }
@@ -350,8 +357,7 @@ world_turn(void)
 	return next_ns;
 }
 
-/* Runs until `end_ns`, or until `done` says so. */
-static bool
+bool
 world_run(uint64_t end_ns, bool (*done)(void))
 {
 	uint64_t turn_ns = world_turn();
@@ -378,8 +384,8 @@ world_run(uint64_t end_ns, bool (*done)(void))
 
 /* ---- The end -------------------------------------------------------------------------- */
 
-static void
-stuck_fail(const char *what)
+void
+epochs_stuck_fail(const char *what)
 {
 	const struct epoch *e = epoch_newest();
 	char text[256] = "";
@@ -480,9 +486,9 @@ is_stranded(void)
 		needed |= missing && sim->oracle.head < r->opening_until;
 		working += !missing;
 	}
-	/* Speculative machines are told to fetch a checkpoint instead. */
-	bool told = (e->config.protocol.protocol->flags & PROTOCOL_SPECULATIVE) != 0 &&
-		    e->config.protocol.byzantine;
+	/* These machines fetch a checkpoint instead. */
+	bool told = (e->config.protocol.protocol->flags & PROTOCOL_SPECULATIVE) != 0 ||
+		    !e->config.protocol.byzantine;
 	return needed && !told && working < sim->replicas_count - sim->options.faults &&
 	       !opening_is_held(sim->core);
 }
@@ -505,7 +511,7 @@ world_await(bool (*done)(void), const char *what)
 		if (world.answered > answered)
 			end_ns = world.now_ns + PATIENCE_S * 1000000000ull;
 		if (world.now_ns > end_ns)
-			stuck_fail(what);
+			epochs_stuck_fail(what);
 	}
 }
 
@@ -572,6 +578,8 @@ epochs_run(struct sim *root)
 	world.seat_slots = 2 + (uint32_t)up_to(3);
 	clients_open();
 	epoch_open(NULL);
+	if (root->config->epochs.stranding)
+		stranding_play();
 	world_count(EPOCHS_STRANDED, !world_drive() || !world_settle());
 	records_judge();
 }

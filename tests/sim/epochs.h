@@ -34,6 +34,7 @@ struct epochs_config {
 	bool any_mode;	  /* later epochs draw their protocol */
 	uint32_t cut_at;  /* each replica loses power at this write of each change; 0: as drawn */
 	enum epochs_flaw flaw;
+	bool stranding; /* plays epoch_stranding.c in the last epoch, in place of the drawn load */
 };
 
 /* What runs have come across. */

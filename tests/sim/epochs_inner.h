@@ -85,6 +85,14 @@ struct tally {
 	uint64_t sum; /* of their hashes */
 };
 
+/* Masks of replicas in the last epoch: epoch_stranding.c. */
+struct stranding {
+	replica_set stateless; /* begins without a state */
+	replica_set starved;   /* its FETCHes for blocks are lost */
+	bool opening_passes;   /* but not those for the opening state */
+	replica_set cut_off;
+};
+
 struct world {
 	struct sim *root;
 	struct random random;
@@ -103,6 +111,7 @@ struct world {
 	struct recorded *records;
 	uint32_t records_count;
 	uint32_t records_capacity;
+	struct stranding stranding;
 };
 
 extern struct world world;
@@ -131,6 +140,15 @@ world_count(enum epochs_count count, uint64_t amount)
 void epoch_certify(struct epoch *e, const struct epoch_reply *reply);
 /* When somebody hears of a new epoch: mostly at once, sometimes after further ones. */
 uint64_t epoch_news_ns(const struct epoch *e);
+
+/* Runs until `end_ns`, or until `done` says so. */
+bool world_run(uint64_t end_ns, bool (*done)(void));
+/* Fails with the positions of the newest epoch's replicas. */
+void epochs_stuck_fail(const char *what);
+
+/* ---- epoch_stranding.c ---- */
+
+void stranding_play(void);
 
 /* ---- epoch_host.c ---- */
 

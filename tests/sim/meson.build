@@ -30,6 +30,7 @@ sim_library_sources = files(
   'epoch_client.c',
   'epoch_host.c',
   'epoch_oracle.c',
+  'epoch_stranding.c',
   'epochs.c',
   'fault.c',
   'history_mysticeti.c',

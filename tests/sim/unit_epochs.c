@@ -12,6 +12,7 @@
 #include "tests/sim/sim_modes.h"
 
 enum { SEEDS_MAX = 150, STEPS_MAX = 150000, WRITES_MAX = 64 };
+enum { STRANDING_SEEDS = 60, STRANDING_INTERVAL = 8, STRANDING_STEPS_MAX = 3000000 };
 
 /* The engine's files are built with their rules; the protocols are not. */
 unsigned bft_mutant;
@@ -187,6 +188,27 @@ power_is_cut_at_each_write(void)
 	CU_ASSERT(returns > 0 && cuts > returns);
 }
 
+static void
+a_replica_without_a_state_catches_up(void)
+{
+	struct sim_protocol p;
+	for (uint32_t i = 0; sim_mode_at(i, &p); i++) {
+		if ((p.protocol->flags & PROTOCOL_SINGLE) != 0 || p.needed != 0)
+			continue;
+		struct sim_config config = config_of(&(struct hard_case){.mode = p.protocol->name});
+		config.epochs.stranding = true;
+		config.steps_max = STRANDING_STEPS_MAX;
+		config.options.checkpoint_interval = STRANDING_INTERVAL;
+		config.options.given |=
+		    (option_mask)1 << OPTION_FAULTS | (option_mask)1 << OPTION_CHECKPOINT_INTERVAL;
+		uint64_t seeds = p.byzantine ? STRANDING_SEEDS / 10 : STRANDING_SEEDS;
+		for (config.seed = 1; config.seed <= seeds; config.seed++) {
+			config.options.data = config.seed % 3 != 0 ? "disk" : NULL;
+			CU_ASSERT(run_passing(&config).epochs[EPOCHS_STATELESS] > 0);
+		}
+	}
+}
+
 static const struct unit_story stories[] = {
     {"writes behind STOP are skipped, in all instances", writes_behind_stop_are_skipped},
     {"time stands still", time_stands_still},
@@ -197,6 +219,7 @@ static const struct unit_story stories[] = {
     {"old replicas refuse reads", old_replicas_refuse_reads},
     {"a voter that lost its memory recovers", a_voter_that_lost_its_memory_recovers},
     {"a replica without the opening state waits", a_replica_without_the_opening_state_waits},
+    {"it catches up when that state is gone", a_replica_without_a_state_catches_up},
     {"nobody votes before the commit point", nobody_votes_before_the_commit_point},
     {"power is cut at each write", power_is_cut_at_each_write},
 };

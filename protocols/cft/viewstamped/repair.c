@@ -217,8 +217,8 @@ vr_repair_on_checkpoint(struct vr *r, const struct message *m, struct outbox *ou
 			(!retreats || r->unconfirmed >= ORPHAN_ASKS);
 	bool gone = h->seq > r->apply.fetching + r->interval ||
 		    (doubtful && RULE(VR_TRANSFER_ENDLESS)) || (stranded && r->apply.fetching == 0);
-	if (h->view != r->me.view || !(stranded || h->seq > r->log.committed) ||
-	    (r->apply.moving && !gone))
+	uint64_t reached = apply_is_stateless(&r->apply) ? 0 : r->log.committed;
+	if (h->view != r->me.view || !(stranded || h->seq > reached) || (r->apply.moving && !gone))
 		return;
 	if (retreats)
 		r->cancelled = r->apply.fetching;
@@ -240,7 +240,8 @@ transfer_tick(struct vr *r, struct outbox *out)
 	bool hopes = r->me.now_ns - r->confirmed_ns < wait_ns || r->unconfirmed < ORPHAN_ASKS;
 	if (hopes || r->stranded || !RULE(VR_TRANSFER_ENDLESS)) {
 		r->unconfirmed++;
-		uint64_t seq = (r->stranded ? r->apply.fetching : r->log.committed) + 1;
+		bool any = r->stranded || apply_is_stateless(&r->apply);
+		uint64_t seq = (any ? r->apply.fetching : r->log.committed) + 1;
 		fetch_say(r, (struct progress_range){seq, 0}, r->me.everybody, out);
 		return;
 	}
@@ -375,4 +376,6 @@ vr_repair_tick(struct vr *r, struct outbox *out)
 		vr_order_sync(r, out);
 	if (r->apply.moving && r->undoing == 0)
 		transfer_tick(r, out);
+	else if (apply_is_stateless(&r->apply))
+		fetch_say(r, (struct progress_range){1, 0}, r->me.everybody, out);
 }

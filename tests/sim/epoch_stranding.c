@@ -1,0 +1,110 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * One of three or four replicas begins the last epoch without a state, and cannot fetch one while
+ * the others work and drop the opening state. Then it can. Where replicas do not lie, another one
+ * fails at about that time, and the rest must go on serving. See epochs.h. One thread.
+ */
+#include "epochs_inner.h"
+
+#define SECOND_NS UINT64_C(1000000000)
+
+enum {
+	HEAD_INTERVALS = 6, /* of load at most, which takes the others beyond the opening's hold */
+	ANSWER_TIMEOUTS = 40,
+	RESTART_TIMEOUTS = 20,
+	TURN_TIMEOUTS = 10000,
+	RESUME_S = 3, /* after which a transfer asks again, however long it was starved */
+};
+
+static uint64_t
+below(uint64_t bound)
+{
+	return random_below(&world.random, bound);
+}
+
+static uint64_t
+timeouts_ns(uint64_t count)
+{
+	return count * epoch_newest()->sim.options.view_timeout_ns;
+}
+
+static bool
+have_all_turned(void)
+{
+	const struct epoch *e = epoch_newest();
+	for (uint16_t i = 0; i < e->sim.replicas_count; i++) {
+		if (e->sim.nodes[i].absent)
+			return false;
+	}
+	for (uint16_t i = 0; i < world.seats_count; i++) {
+		if (world.clients[i].epoch != e)
+			return false;
+	}
+	return e->stop_ns == FAULT_NEVER;
+}
+
+static void
+serve_until(uint64_t head)
+{
+	uint64_t wait_ns = timeouts_ns(ANSWER_TIMEOUTS);
+	wait_ns += world.stranding.starved == 0 ? RESUME_S * SECOND_NS : 0;
+	while (epoch_newest()->sim.oracle.head < head) {
+		clients_allow(1, false);
+		if (!world_run(world.now_ns + wait_ns, clients_are_quiet))
+			epochs_stuck_fail("a replica without a state stops the service");
+	}
+}
+
+/* From a snapshot of a later checkpoint, if there is one. */
+static void
+restart(struct sim_node *node)
+{
+	replica_snapshot_soon(node->replica);
+	node_wake(node);
+	(void)world_run(world.now_ns + timeouts_ns(RESTART_TIMEOUTS), NULL);
+	node->unplugged = true;
+	node_down(node);
+	node->sim->fault_edge_ns = world.now_ns + 1;
+	(void)world_run(world.now_ns + timeouts_ns(RESTART_TIMEOUTS), NULL);
+}
+
+void
+stranding_play(void)
+{
+	struct stranding *s = &world.stranding;
+	const struct sim *first = &epoch_newest()->sim;
+	uint16_t count = first->replicas_count;
+	uint16_t victim = (uint16_t)below(count);
+	s->starved = s->stateless = replica_bit(victim);
+	if (!world_run(world.now_ns + timeouts_ns(TURN_TIMEOUTS), have_all_turned))
+		epochs_stuck_fail("no next epoch");
+	struct sim *sim = &epoch_newest()->sim;
+	bool may_fail = !sim->config->protocol.byzantine;
+	uint64_t interval = sim->options.checkpoint_interval;
+	uint64_t head = below(HEAD_INTERVALS * interval);
+	serve_until(below(head + 1));
+	s->cut_off = world_chance(3) ? s->stateless : 0;
+	serve_until(head);
+	for (uint16_t i = 0; i < count && sim->options.data != NULL; i++) {
+		if (i != victim && s->cut_off == 0 && !world_chance(4))
+			restart(&sim->nodes[i]);
+	}
+	/* The victim's log gets longer than that of the replica that will be left, if it has room.
+	 */
+	uint16_t left = (uint16_t)((victim + 1 + below(count - 1U)) % count);
+	s->cut_off = 0;
+	if (may_fail && world_chance(2)) {
+		s->cut_off = replica_bit(left);
+		clients_allow(1, false);
+		(void)world_run(world.now_ns + timeouts_ns(ANSWER_TIMEOUTS), clients_are_quiet);
+	}
+	/* The failure may interrupt the transfer of a later checkpoint. */
+	s->opening_passes = true;
+	if (world_chance(2))
+		(void)world_run(world.now_ns + RESUME_S * SECOND_NS, NULL);
+	s->cut_off = may_fail ? set_below(count) & ~s->stateless & ~replica_bit(left) : 0;
+	(void)world_run(world.now_ns + below(timeouts_ns(ANSWER_TIMEOUTS)), NULL);
+	s->starved = 0;
+	serve_until(sim->oracle.head + HEAD_INTERVALS * interval);
+	s->cut_off = 0;
+}

@@ -262,6 +262,9 @@ status_tick(struct pbft *r, struct outbox *out)
 		r->status_due = true;
 	}
 	new_view_follow(r, out);
+	/* During a recovery more than f + 1 requests can gather, and each join takes the lowest. */
+	if (!r->active)
+		view_change_join(r, out);
 	if (r->silent)
 		recover_check(r, out);
 	if (checkpoints_need_state(&r->checkpoints, !moved && !patient))

@@ -346,6 +346,40 @@ recovered_replica_outvotes_a_liar(void)
 	CU_ASSERT_EQUAL(primary->made, 1);
 }
 
+/* While replica 3 recovers, replica 0 asks for view 1 and dies. The others wait in view 11. */
+static void
+recovered_replica_joins_the_highest_view(void)
+{
+	struct packet checkpoints[3];
+	rig_open(1, false);
+	rig_start(3, true);
+	while (RIG_REPLICA(0)->awaited == 0) {
+		rig_wait(1);
+		rig.nodes[3].deaf = RIG_REPLICA(3)->recovery != 0 ? 0x6 : 0;
+	}
+	rig_wait(150);
+	for (uint16_t i = 0; i < 3; i++)
+		checkpoints[i] = rig.nodes[i].last[BFT_CHECKPOINT];
+	rig.lossy = 1ull << PBFT_NEW_VIEW;
+	leaves(0);
+	rig.nodes[3].deaf = ALL;
+	leaves(1);
+	rig_request(0x7);
+	while (RIG_REPLICA(1)->me.view < 11) {
+		rig.cut_off = RIG_REPLICA(1)->me.view == 10 ? replica_bit(0) : 0;
+		rig_wait(1);
+	}
+	rig_wait(32);
+	for (uint16_t i = 1; i < 3; i++)
+		rig_give(3, rig.nodes[i].last[PBFT_VIEW_CHANGE]);
+	CU_ASSERT_TRUE_FATAL(RIG_REPLICA(3)->silent);
+	for (uint16_t i = 0; i < 3; i++)
+		rig_give(3, checkpoints[i]);
+	rig_wait(64);
+	CU_ASSERT_FALSE(RIG_REPLICA(3)->silent);
+	CU_ASSERT(RIG_REPLICA(3)->me.view >= 11);
+}
+
 static const struct unit_story stories[] = {
     {"a replica that missed a recovery does not undo a write",
 	unaware_replica_does_not_undo_a_write},
@@ -362,6 +396,7 @@ static const struct unit_story stories[] = {
     {"a second recovery is answered at once", second_recovery_is_answered_at_once},
     {"VIEW-CHANGEs that new lives swap hold no view up", swapped_changes_hold_no_view_up},
     {"a recovered replica outvotes a liar", recovered_replica_outvotes_a_liar},
+    {"a recovered replica joins the highest view", recovered_replica_joins_the_highest_view},
     {"late replicas enter a view with f replicas down", late_replicas_enter},
     {"an endorsement outlasts a restart from disk", endorsement_outlasts_a_restart},
     {"a replica that entered a view and restarted counts as having left",

@@ -29,6 +29,7 @@ enum engine_mutant {
 	ENGINE_OPENING_UNSAVED,	 /* an epoch begins before its opening snapshot is whole */
 	ENGINE_OPENING_ASSUMED,	 /* a replica without the opening state executes all the same */
 	ENGINE_TARGET_LOWERED,	 /* an instance turns a transfer to an older state */
+	ENGINE_OPENING_AWAITED,	 /* a machine that turns back to the opening state waits for it */
 	ENGINE_MUTANTS_COUNT,
 };
 

@@ -194,6 +194,8 @@ transfer_start(struct replica *r, const struct delivery *d)
 	if (r->archive.state_lost)
 		snapshots_salvage(r->archive.snapshots);
 	bool opening = position == 0 && r->opening.epoch > 0;
+	if (opening && !r->shard->byzantine && RULE(ENGINE_OPENING_AWAITED))
+		replica_opening_resume(r);
 	transfer_retime(&r->transfer, &r->shard->distance.timing);
 	transfer_begin(
 	    &r->transfer, r->shard->now_ns, position, opening ? r->opening.root32 : root32);

@@ -152,6 +152,19 @@ replica_opening_doubt(struct replica *r)
 	replica_state_moved(r, false);
 }
 
+/*
+ * A machine gives up a checkpoint for the opening state, which may be gone. So it is told at once
+ * that it has no state: it then votes by its log again, and takes any checkpoint.
+ */
+void
+replica_opening_resume(struct replica *r)
+{
+	transfer_cancel(&r->transfer);
+	executor_disown(&r->executor);
+	r->opening_state = OPENING_MISSING;
+	replica_state_moved(r, false);
+}
+
 /* The journal may soon be too long to be replayed without the state. */
 void
 replica_opening_fetched(struct replica *r)

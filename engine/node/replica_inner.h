@@ -18,6 +18,7 @@ void replica_opening_look(struct replica *r, const struct replica_config *config
 
 /* While the opening state is missing: tells the machines if peers have dropped it. */
 void replica_opening_doubt(struct replica *r);
+void replica_opening_resume(struct replica *r);
 
 /* A transfer has brought the opening state. */
 void replica_opening_fetched(struct replica *r);

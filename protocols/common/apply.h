@@ -39,8 +39,7 @@ struct apply {
 	uint64_t checkpoint; /* the newest one */
 	uint8_t checkpoint32[32];
 	bool moving;	   /* EVENT_STATE is awaited, and nothing is delivered */
-	bool opening_gone; /* the engine has found the epoch's opening state neither here nor at a
-			      peer */
+	bool opening_gone; /* the epoch's opening state is neither here nor at some peer */
 	uint64_t fetching; /* the checkpoint of the last apply_fetch() */
 	struct apply_pace pace;
 	union apply_bookmark *bookmark; /* optional, the owner's: of the checkpoint under way */

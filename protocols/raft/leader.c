@@ -242,8 +242,7 @@ raft_on_append_reply(struct raft *r, const struct message_header *h, struct outb
 
 /*
  * A leader that cannot hear a sibling's leader, or lacks the epoch's opening state, executes
- * nothing. Its full window stops every replica. It hands over once that has outlasted a sibling's
- * election.
+ * nothing. Its full window stops every replica. It hands over after longer than an election.
  */
 static void
 stall_watch(struct raft *r)

@@ -5,6 +5,7 @@
  * fails at about that time, and the rest must go on serving. See epochs.h. One thread.
  */
 #include "epochs_inner.h"
+#include "protocols/cft/viewstamped/replica.h"
 
 #define SECOND_NS UINT64_C(1000000000)
 
@@ -68,17 +69,23 @@ restart(struct sim_node *node)
 	(void)world_run(world.now_ns + timeouts_ns(RESTART_TIMEOUTS), NULL);
 }
 
-void
-stranding_play(void)
+/* Returns the last epoch. */
+static struct sim *
+turn_await(uint16_t victim)
 {
-	struct stranding *s = &world.stranding;
-	const struct sim *first = &epoch_newest()->sim;
-	uint16_t count = first->replicas_count;
-	uint16_t victim = (uint16_t)below(count);
-	s->starved = s->stateless = replica_bit(victim);
+	world.stranding.starved = world.stranding.stateless = replica_bit(victim);
 	if (!world_run(world.now_ns + timeouts_ns(TURN_TIMEOUTS), have_all_turned))
 		epochs_stuck_fail("no next epoch");
-	struct sim *sim = &epoch_newest()->sim;
+	return &epoch_newest()->sim;
+}
+
+void
+epochs_stranding_play(void)
+{
+	struct stranding *s = &world.stranding;
+	uint16_t count = epoch_newest()->sim.replicas_count;
+	uint16_t victim = (uint16_t)below(count);
+	struct sim *sim = turn_await(victim);
 	bool may_fail = !sim->config->protocol.byzantine;
 	uint64_t interval = sim->options.checkpoint_interval;
 	uint64_t head = below(HEAD_INTERVALS * interval);
@@ -104,6 +111,79 @@ stranding_play(void)
 		(void)world_run(world.now_ns + RESUME_S * SECOND_NS, NULL);
 	s->cut_off = may_fail ? set_below(count) & ~s->stateless & ~replica_bit(left) : 0;
 	(void)world_run(world.now_ns + below(timeouts_ns(ANSWER_TIMEOUTS)), NULL);
+	s->starved = 0;
+	serve_until(sim->oracle.head + HEAD_INTERVALS * interval);
+	s->cut_off = 0;
+}
+
+/* ---- A late offer, in the VR family ------------------------------------------------- */
+
+enum { LEADER, SURVIVOR, VICTIM };
+
+static struct {
+	struct sim_script script; /* the epoch's own */
+	struct packet *fetch;	  /* the victim's first FETCH for entries */
+	uint64_t unheard;	  /* nobody is told that this slot is committed */
+} late;
+
+static const struct vr *
+vr_at(uint16_t replica)
+{
+	return node_machine(&epoch_newest()->sim.nodes[replica], 0);
+}
+
+static bool
+late_passes(void *self, struct sim *sim, struct sim_passage *p)
+{
+	const struct message_header *h = (const void *)p->packet->data;
+	if (p->from == VICTIM && p->to == LEADER && h->type == VR_FETCH && late.fetch == NULL)
+		late.fetch = packet_make(p->packet->data, p->packet->size);
+	if (p->from == LEADER && h->type != BFT_CHECKPOINT &&
+	    vr_at(LEADER)->log.committed >= late.unheard)
+		return false;
+	return late.script.message(self, sim, p);
+}
+
+static bool
+victim_fetches(void)
+{
+	return vr_at(VICTIM)->apply.moving;
+}
+
+/*
+ * The victim's log reaches the survivor's last checkpoint. A late FETCH makes the leader offer the
+ * next one, and then the leader fails. The victim must settle for the survivor's.
+ */
+void
+epochs_late_offer_play(void)
+{
+	struct stranding *s = &world.stranding;
+	struct sim *sim = turn_await(VICTIM);
+	uint64_t interval = sim->options.checkpoint_interval;
+	late.script = epoch_newest()->script;
+	late.fetch = NULL;
+	late.unheard = UINT64_MAX;
+	epoch_newest()->script.message = late_passes;
+	s->cut_off = s->stateless;
+	uint64_t missed = sim->oracle.head + 1;
+	serve_until(missed);
+	s->cut_off = 0;
+	serve_until(3 * interval - 1);
+	restart(&sim->nodes[SURVIVOR]);
+	late.unheard = 3 * interval;
+	/* Until the leader's log has dropped the entry that the FETCH asks for. */
+	for (uint64_t i = 0; i < interval && vr_at(LEADER)->log.last < late.unheard + missed; i++) {
+		clients_allow(1, false);
+		(void)world_run(world.now_ns + timeouts_ns(1) / 8, clients_are_quiet);
+	}
+	(void)world_run(world.now_ns + timeouts_ns(1) / 4, NULL);
+	if (late.fetch != NULL)
+		link_emit(
+		    sim, (struct sim_passage){
+			     .from = VICTIM, .to = LEADER, .packet = late.fetch, .copies = 1});
+	(void)world_run(world.now_ns + timeouts_ns(1) / 2, victim_fetches);
+	epoch_newest()->script = late.script;
+	s->cut_off = replica_bit(LEADER);
 	s->starved = 0;
 	serve_until(sim->oracle.head + HEAD_INTERVALS * interval);
 	s->cut_off = 0;

@@ -55,6 +55,8 @@ epochs_refusal(const struct sim_config *config)
 		return "this mode has no members to change; give a replicated one";
 	if (config->options.replicas > SIM_DRAWN_REPLICAS_MAX)
 		return "an epoch has at most 32 members here; lower -n or -f";
+	if (config->options.instances > 1 && !config->protocol.instances)
+		return "a store of this mode has one instance; leave out --instances";
 	if (config->preset == PRESET_ATTACKS)
 		return "an attack plays one epoch; give other --faults";
 	if (preset_is_swarm(config->preset))
@@ -578,8 +580,8 @@ epochs_run(struct sim *root)
 	world.seat_slots = 2 + (uint32_t)up_to(3);
 	clients_open();
 	epoch_open(NULL);
-	if (root->config->epochs.stranding)
-		stranding_play();
+	if (root->config->epochs.plot != NULL)
+		root->config->epochs.plot();
 	world_count(EPOCHS_STRANDED, !world_drive() || !world_settle());
 	records_judge();
 }

@@ -34,7 +34,7 @@ struct epochs_config {
 	bool any_mode;	  /* later epochs draw their protocol */
 	uint32_t cut_at;  /* each replica loses power at this write of each change; 0: as drawn */
 	enum epochs_flaw flaw;
-	bool stranding; /* plays epoch_stranding.c in the last epoch, in place of the drawn load */
+	void (*plot)(void); /* optional: played up to some point in the last epoch */
 };
 
 /* What runs have come across. */
@@ -63,6 +63,10 @@ struct sim_node;
 void epochs_run(struct sim *root);
 /* Frees everything, however that ended. */
 void epochs_close(void);
+
+/* Plots with a replica that lacks the opening state: epoch_stranding.c. */
+void epochs_stranding_play(void);
+void epochs_late_offer_play(void);
 
 /* NULL, or why this configuration cannot have epochs. */
 const char *epochs_refusal(const struct sim_config *config);

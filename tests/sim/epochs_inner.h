@@ -146,10 +146,6 @@ bool world_run(uint64_t end_ns, bool (*done)(void));
 /* Fails with the positions of the newest epoch's replicas. */
 void epochs_stuck_fail(const char *what);
 
-/* ---- epoch_stranding.c ---- */
-
-void stranding_play(void);
-
 /* ---- epoch_host.c ---- */
 
 /* The members of the first epoch start; those of a later one are chosen, and will hear of it. */

@@ -12,7 +12,7 @@
 #include "tests/sim/sim_modes.h"
 
 enum { SEEDS_MAX = 150, STEPS_MAX = 150000, WRITES_MAX = 64 };
-enum { STRANDING_SEEDS = 60, STRANDING_INTERVAL = 8, STRANDING_STEPS_MAX = 3000000 };
+enum { STRANDING_SEEDS = 60, PLOT_INTERVAL = 8, PLOT_STEPS_MAX = 3000000 };
 
 /* The engine's files are built with their rules; the protocols are not. */
 unsigned bft_mutant;
@@ -24,6 +24,7 @@ struct hard_case {
 	bool reads;
 	unsigned mutant;
 	enum epochs_flaw flaw;
+	void (*plot)(void);
 	const char *violation; /* how it begins */
 };
 
@@ -40,6 +41,15 @@ config_of(const struct hard_case *c)
 	config.options.data = c->preset == PRESET_POWER ? "disk" : NULL;
 	config.options.reads = c->reads;
 	config.options.given |= (option_mask)c->reads << OPTION_READ_ONLY;
+	config.epochs.plot = c->plot;
+	if (c->plot != NULL) {
+		config.steps_max = PLOT_STEPS_MAX;
+		config.options.data = "disk";
+		config.options.checkpoint_interval = PLOT_INTERVAL;
+		config.options.given |= (option_mask)1 << OPTION_FAULTS |
+					(option_mask)1 << OPTION_INSTANCES |
+					(option_mask)1 << OPTION_CHECKPOINT_INTERVAL;
+	}
 	return config;
 }
 
@@ -195,18 +205,23 @@ a_replica_without_a_state_catches_up(void)
 	for (uint32_t i = 0; sim_mode_at(i, &p); i++) {
 		if ((p.protocol->flags & PROTOCOL_SINGLE) != 0 || p.needed != 0)
 			continue;
-		struct sim_config config = config_of(&(struct hard_case){.mode = p.protocol->name});
-		config.epochs.stranding = true;
-		config.steps_max = STRANDING_STEPS_MAX;
-		config.options.checkpoint_interval = STRANDING_INTERVAL;
-		config.options.given |=
-		    (option_mask)1 << OPTION_FAULTS | (option_mask)1 << OPTION_CHECKPOINT_INTERVAL;
+		struct sim_config config = config_of(
+		    &(struct hard_case){.mode = p.protocol->name, .plot = epochs_stranding_play});
 		uint64_t seeds = p.byzantine ? STRANDING_SEEDS / 10 : STRANDING_SEEDS;
 		for (config.seed = 1; config.seed <= seeds; config.seed++) {
 			config.options.data = config.seed % 3 != 0 ? "disk" : NULL;
 			CU_ASSERT(run_passing(&config).epochs[EPOCHS_STATELESS] > 0);
 		}
 	}
+}
+
+static void
+it_settles_for_an_older_checkpoint(void)
+{
+	(void)catch (&(struct hard_case){.mode = "nopaxos",
+	    .plot = epochs_late_offer_play,
+	    .mutant = ENGINE_OPENING_AWAITED,
+	    .violation = "liveness: "});
 }
 
 static const struct unit_story stories[] = {
@@ -220,6 +235,7 @@ static const struct unit_story stories[] = {
     {"a voter that lost its memory recovers", a_voter_that_lost_its_memory_recovers},
     {"a replica without the opening state waits", a_replica_without_the_opening_state_waits},
     {"it catches up when that state is gone", a_replica_without_a_state_catches_up},
+    {"it settles for an older checkpoint", it_settles_for_an_older_checkpoint},
     {"nobody votes before the commit point", nobody_votes_before_the_commit_point},
     {"power is cut at each write", power_is_cut_at_each_write},
 };

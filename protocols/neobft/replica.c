@@ -213,7 +213,9 @@ on_tick(struct neobft *r, struct outbox *out)
 		}
 	}
 	r->tick_executed = r->executed;
-	if (troubled || r->tick % NEOBFT_TICKS_IDLE == 0)
+	/* Each answer has all votes, and so many could crowd a state's blocks out of the queue. */
+	bool spares = r->fetching.seq != 0 && r->tick % NEOBFT_TICKS_FETCHING != 0;
+	if ((troubled && !spares) || r->tick % NEOBFT_TICKS_IDLE == 0)
 		status_say(r, false, out);
 	r->behind = false;
 	if (neobft_speaks(r) && r->voted > r->stable)

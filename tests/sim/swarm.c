@@ -19,6 +19,7 @@ enum {
 	VIEW_TIMEOUTS = 16, /* the same, if it waits for a view, whose timeout may have doubled */
 	LEAP_TIMEOUTS = 32,
 	LEAP_HOPS = 12,	       /* between two leaps: enough for a view change */
+	FETCHING_ROUNDS = 6,   /* of 20 timeouts, in which a leader may keep fetching states */
 	ADAPT_TIMEOUTS = 1000, /* in which a cluster must adapt to a slow network */
 	CONFINED_TIMEOUTS = 20,
 	SPEED_ROUNDS = 20,
@@ -516,6 +517,15 @@ heal(struct sim *sim)
 	trace_note(sim, "only lasting faults are left");
 }
 
+/* State transfers that the leader has begun, in a Byzantine mode, if its disk is slow. */
+static uint64_t
+slow_leader_transfers(struct sim *sim)
+{
+	const struct replica *r = sim->nodes[sim_leader(sim)].replica;
+	bool slow = sim->config->protocol.byzantine && set_has(play.slow, sim_leader(sim));
+	return slow && r != NULL ? r->transfer.counters.begun : 0;
+}
+
 /*
  * Clients that reach only backups do not wait for a timer each time, nor does any client wait for a
  * leader's slow disk; or they get another leader.
@@ -524,6 +534,7 @@ static void
 speed_judge(struct sim *sim)
 {
 	uint64_t timeout_ns = sim->options.view_timeout_ns;
+	uint64_t transfers = slow_leader_transfers(sim);
 	/* A disk counts as slow only after many writes. */
 	if (play.slow != 0) {
 		ask(sim, 2ull * SPEED_ROUNDS * sim->options.clients);
@@ -533,6 +544,12 @@ speed_judge(struct sim *sim)
 	/* Each of its 17 samples may wait for a snapshot. */
 	if (sim->config->protocol.byzantine && set_has(play.slow, sim_leader(sim)))
 		elapse(sim, 20 * timeout_ns);
+	/* Or for the snapshots of many states that it fetches in a row. */
+	for (uint32_t i = 0; i < FETCHING_ROUNDS && slow_leader_transfers(sim) > transfers; i++) {
+		transfers = slow_leader_transfers(sim);
+		ask(sim, 2ull * SPEED_ROUNDS * sim->options.clients);
+		elapse(sim, 20 * timeout_ns);
+	}
 	uint64_t view = sim->view_common;
 	uint64_t end_ns =
 	    sim->now_ns + SPEED_ROUNDS * timeout_ns / (play.cut_off != 0 ? 2 : SWARM_SLOW_PART);

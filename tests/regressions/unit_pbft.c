@@ -79,7 +79,26 @@ new_view_lost(void)
 	CU_ASSERT(begun);
 }
 
+static void
+instances_find_the_dead_in_turn(void)
+{
+	rig_open(1, false);
+	outage_end();
+	rig.nodes[2].stalled = true;
+	request_give(2, 1);
+	request_give(0, 1);
+	CU_ASSERT_FATAL(replica(2)->delivered > replica(2)->executed);
+	replica(2)->me.config.instances_count = 2;
+	replica(2)->backoff.doublings = BACKOFF_DOUBLINGS_MAX;
+	rig.cut_off = replica_bit(VICTIM);
+	view_leave(1);
+	rig_wait(SERVICE_TICKS);
+	bool left = replica(2)->me.view > 0;
+	CU_ASSERT(left);
+}
+
 static const struct unit_story stories[] = {
+    {"pbft_instances_find_the_dead_in_turn", instances_find_the_dead_in_turn},
     {"pbft_new_view_lost", new_view_lost},
     {"pbft_view_undecidable", view_undecidable},
 };

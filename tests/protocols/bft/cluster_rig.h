@@ -37,6 +37,7 @@ struct node {
 	uint64_t written;  /* the sequence number of the client's only write; 0: not executed */
 	replica_set deaf;  /* whom it does not hear, mask */
 	uint64_t frontier; /* the highest sequence number that a sibling instance has delivered */
+	bool stalled;	   /* nothing is executed, as while a sibling instance is late */
 	struct packet last[TYPES_MAX]; /* its last message of each type, delivered or not */
 	struct packet journal[JOURNAL_MAX];
 	uint32_t journal_count;
@@ -190,7 +191,7 @@ node_step(struct node *node, struct event event)
 		sends_queue(node, out);
 		check(count + out->deliveries_count <= 4 * OUTBOX_DELIVERIES_MAX);
 		for (uint32_t i = 0; i < out->deliveries_count; i++) {
-			if (out->deliveries[i].kind != DELIVERY_STABLE)
+			if (out->deliveries[i].kind != DELIVERY_STABLE && !node->stalled)
 				list[count++] = out->deliveries[i];
 		}
 		if (next == count)

@@ -154,8 +154,9 @@ raft_follow(struct raft *r, struct outbox *out)
 		reject(r, out);
 	if (r->recovering)
 		return;
-	const struct raft_reply reply = {
-	    .round = f->leader.round, .waiting = r->requests.pool.count > 0};
+	const struct raft_reply reply = {.round = f->leader.round,
+	    .waiting = r->requests.pool.count > 0,
+	    .stateless = r->apply.executed == 0 && r->log.committed > 0};
 	raft_send(r, raft_leader_bit(r),
 	    (struct draft){.type = RAFT_APPEND_REPLY, .seq = f->match, .digest32 = &reply}, out);
 }

@@ -234,7 +234,8 @@ raft_on_append_reply(struct raft *r, const struct message_header *h, struct outb
 		r->leading.commit_urgent = max_u64(r->leading.commit_urgent, h->seq);
 	round_answered(r, h->sender, reply->round);
 	match_advance(r, h->sender, h->seq, out);
-	if ((r->leading.successor & replica_bit(h->sender)) != 0 && h->seq == r->log.last) {
+	if ((r->leading.successor & replica_bit(h->sender)) != 0 && h->seq == r->log.last &&
+	    reply->stateless == 0) {
 		r->leading.successor = replica_bit(h->sender);
 		raft_send(r, r->leading.successor, (struct draft){.type = RAFT_TIMEOUT_NOW}, out);
 	}

@@ -53,7 +53,8 @@ struct raft_append {
 struct raft_reply {
 	uint64_t round;	  /* the highest that the follower has seen in this term */
 	uint64_t waiting; /* 1: a client waits at the follower, which needs the commit index soon */
-	uint64_t zero[2];
+	uint64_t stateless; /* 1: it has applied nothing of what is committed, so is no successor */
+	uint64_t zero;
 };
 
 struct raft_reject {

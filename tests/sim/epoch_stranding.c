@@ -1,9 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/*
- * One of three or four replicas begins the last epoch without a state, and cannot fetch one while
- * the others work and drop the opening state. Then it can. Where replicas do not lie, another one
- * fails at about that time, and the rest must go on serving. See epochs.h. One thread.
- */
+/* Plots in which replicas begin the last epoch without a state. See epochs.h. One thread. */
 #include "epochs_inner.h"
 #include "protocols/cft/viewstamped/replica.h"
 
@@ -56,6 +52,15 @@ serve_until(uint64_t head)
 	}
 }
 
+static void
+power_cut(struct sim_node *node)
+{
+	node->unplugged = true;
+	node_down(node);
+	node->sim->fault_edge_ns = world.now_ns + 1;
+	(void)world_run(world.now_ns + timeouts_ns(RESTART_TIMEOUTS), NULL);
+}
+
 /* From a snapshot of a later checkpoint, if there is one. */
 static void
 restart(struct sim_node *node)
@@ -63,29 +68,30 @@ restart(struct sim_node *node)
 	replica_snapshot_soon(node->replica);
 	node_wake(node);
 	(void)world_run(world.now_ns + timeouts_ns(RESTART_TIMEOUTS), NULL);
-	node->unplugged = true;
-	node_down(node);
-	node->sim->fault_edge_ns = world.now_ns + 1;
-	(void)world_run(world.now_ns + timeouts_ns(RESTART_TIMEOUTS), NULL);
+	power_cut(node);
 }
 
 /* Returns the last epoch. */
 static struct sim *
-turn_await(uint16_t victim)
+turn_await(replica_set victims)
 {
-	world.stranding.starved = world.stranding.stateless = replica_bit(victim);
+	world.stranding.starved = world.stranding.stateless = victims;
 	if (!world_run(world.now_ns + timeouts_ns(TURN_TIMEOUTS), have_all_turned))
 		epochs_stuck_fail("no next epoch");
 	return &epoch_newest()->sim;
 }
 
+/*
+ * One of three or four replicas cannot fetch a state while the others work and drop the opening
+ * state. Where replicas do not lie, another one then fails, and the rest must go on serving.
+ */
 void
 epochs_stranding_play(void)
 {
 	struct stranding *s = &world.stranding;
 	uint16_t count = epoch_newest()->sim.replicas_count;
 	uint16_t victim = (uint16_t)below(count);
-	struct sim *sim = turn_await(victim);
+	struct sim *sim = turn_await(replica_bit(victim));
 	bool may_fail = !sim->config->protocol.byzantine;
 	uint64_t interval = sim->options.checkpoint_interval;
 	uint64_t head = below(HEAD_INTERVALS * interval);
@@ -116,14 +122,74 @@ epochs_stranding_play(void)
 	s->cut_off = 0;
 }
 
-/* ---- A late offer, in the VR family ------------------------------------------------- */
+/* ---- A power cut before the fetched state is saved ---------------------------------- */
 
 enum { LEADER, SURVIVOR, VICTIM };
 
+bool
+epochs_holds_back(const struct snapshots *snapshots)
+{
+	return snapshots == world.stranding.held_back;
+}
+
+static bool
+victim_has_state(void)
+{
+	const struct replica *r = epoch_newest()->sim.nodes[VICTIM].replica;
+	return r->opening_state == OPENING_HERE && !r->transfer.active;
+}
+
+/* The victim fetches a checkpoint that its log reaches, and journals more than a log beyond it. */
+void
+epochs_unsaved_state_play(void)
+{
+	struct sim *sim = turn_await(replica_bit(VICTIM));
+	uint64_t interval = sim->options.checkpoint_interval;
+	serve_until(2 * interval);
+	restart(&sim->nodes[LEADER]);
+	restart(&sim->nodes[SURVIVOR]);
+	world.stranding.held_back = sim->nodes[VICTIM].replica->archive.snapshots;
+	world.stranding.starved = 0;
+	if (!world_run(world.now_ns + RESUME_S * SECOND_NS, victim_has_state))
+		epochs_stuck_fail("no state is fetched");
+	serve_until(sim->oracle.head + 4 * interval);
+	world.stranding.held_back = NULL;
+	power_cut(&sim->nodes[VICTIM]);
+}
+
+/* ---- Two replicas without a state, near each other ---------------------------------- */
+
+enum { PAIR = 0x3, FAR_PART = 20 };
+
+static struct sim_script plain; /* the epoch's own */
+
+static bool
+far_passes(void *self, struct sim *sim, struct sim_passage *p)
+{
+	if (set_has(PAIR, p->from) != set_has(PAIR, p->to))
+		p->later_ns += timeouts_ns(1) / FAR_PART;
+	return plain.message(self, sim, p);
+}
+
+/* One of them is made the leader, and must not hand over to the other. */
+void
+epochs_stateless_pair_play(void)
+{
+	struct sim *sim = turn_await(PAIR);
+	plain = epoch_newest()->script;
+	epoch_newest()->script.message = far_passes;
+	struct sim_node *leader = &sim->nodes[sim_leader(sim)];
+	leader->machine->step_down(node_machine(leader, 0), 0);
+	(void)world_run(world.now_ns + timeouts_ns(1), NULL);
+	serve_until(sim->oracle.head + sim->options.checkpoint_interval);
+	world.stranding.starved = 0;
+}
+
+/* ---- A late offer, in the VR family ------------------------------------------------- */
+
 static struct {
-	struct sim_script script; /* the epoch's own */
-	struct packet *fetch;	  /* the victim's first FETCH for entries */
-	uint64_t unheard;	  /* nobody is told that this slot is committed */
+	struct packet *fetch; /* the victim's first FETCH for entries */
+	uint64_t unheard;     /* nobody is told that this slot is committed */
 } late;
 
 static const struct vr *
@@ -141,7 +207,7 @@ late_passes(void *self, struct sim *sim, struct sim_passage *p)
 	if (p->from == LEADER && h->type != BFT_CHECKPOINT &&
 	    vr_at(LEADER)->log.committed >= late.unheard)
 		return false;
-	return late.script.message(self, sim, p);
+	return plain.message(self, sim, p);
 }
 
 static bool
@@ -158,9 +224,9 @@ void
 epochs_late_offer_play(void)
 {
 	struct stranding *s = &world.stranding;
-	struct sim *sim = turn_await(VICTIM);
+	struct sim *sim = turn_await(replica_bit(VICTIM));
 	uint64_t interval = sim->options.checkpoint_interval;
-	late.script = epoch_newest()->script;
+	plain = epoch_newest()->script;
 	late.fetch = NULL;
 	late.unheard = UINT64_MAX;
 	epoch_newest()->script.message = late_passes;
@@ -182,7 +248,7 @@ epochs_late_offer_play(void)
 		    sim, (struct sim_passage){
 			     .from = VICTIM, .to = LEADER, .packet = late.fetch, .copies = 1});
 	(void)world_run(world.now_ns + timeouts_ns(1) / 2, victim_fetches);
-	epoch_newest()->script = late.script;
+	epoch_newest()->script = plain;
 	s->cut_off = replica_bit(LEADER);
 	s->starved = 0;
 	serve_until(sim->oracle.head + HEAD_INTERVALS * interval);

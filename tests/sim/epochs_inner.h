@@ -91,6 +91,7 @@ struct stranding {
 	replica_set starved;   /* its FETCHes for blocks are lost */
 	bool opening_passes;   /* but not those for the opening state */
 	replica_set cut_off;
+	const struct snapshots *held_back; /* are not written, like those of a large state */
 };
 
 struct world {

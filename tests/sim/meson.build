@@ -127,7 +127,7 @@ engine_mutants = files('../../engine/disk/retention.c', '../../engine/node/calle
   '../../engine/node/replica_open.c', '../../engine/state/executor.c',
   '../../engine/state/executor_epoch.c', '../../engine/state/state.c')
 test('epochs', executable('unit_epochs', 'unit_epochs.c', engine_mutants, kwargs: sim_build,
-    c_args: '-DBFT_MUTANTS'),
+    c_args: '-DBFT_MUTANTS', link_args: '-Wl,--wrap=snapshots_run'),
   suite: ['unit', 'simulated'], timeout: 900, env: untouched)
 
 # Protocols with a rule broken at a time, or with leaders that the suite scripts: they are built

@@ -12,7 +12,7 @@
 #include "tests/sim/sim_modes.h"
 
 enum { SEEDS_MAX = 150, STEPS_MAX = 150000, WRITES_MAX = 64 };
-enum { STRANDING_SEEDS = 60, PLOT_INTERVAL = 8, PLOT_STEPS_MAX = 3000000 };
+enum { STRANDING_SEEDS = 60, PLOT_SEEDS = 8, PLOT_INTERVAL = 8, PLOT_STEPS_MAX = 3000000 };
 
 /* The engine's files are built with their rules; the protocols are not. */
 unsigned bft_mutant;
@@ -21,6 +21,7 @@ struct hard_case {
 	const char *mode;
 	enum preset preset;
 	uint32_t instances;
+	uint32_t faults; /* 0: one */
 	bool reads;
 	unsigned mutant;
 	enum epochs_flaw flaw;
@@ -32,7 +33,7 @@ static struct sim_config
 config_of(const struct hard_case *c)
 {
 	struct sim_config config;
-	CU_ASSERT_FATAL(sim_config_make(&config, c->mode, 1));
+	CU_ASSERT_FATAL(sim_config_make(&config, c->mode, c->faults != 0 ? c->faults : 1));
 	config.preset = c->preset;
 	config.steps_max = STEPS_MAX;
 	config.audit_every = 8;
@@ -224,6 +225,37 @@ it_settles_for_an_older_checkpoint(void)
 	    .violation = "liveness: "});
 }
 
+void __real_snapshots_run(struct snapshots *snapshots);
+void __wrap_snapshots_run(struct snapshots *snapshots);
+
+void
+__wrap_snapshots_run(struct snapshots *snapshots)
+{
+	if (!epochs_holds_back(snapshots))
+		__real_snapshots_run(snapshots);
+}
+
+static void
+it_starts_without_that_checkpoint(void)
+{
+	static const char *const modes[] = {"vr", "raft", "nopaxos", "specpaxos", "fastpaxos"};
+	for (size_t i = 0; i < sizeof(modes) / sizeof(modes[0]); i++) {
+		struct sim_config config = config_of(
+		    &(struct hard_case){.mode = modes[i], .plot = epochs_unsaved_state_play});
+		for (config.seed = 1; config.seed <= PLOT_SEEDS; config.seed++)
+			(void)run_passing(&config);
+	}
+}
+
+static void
+it_is_no_successor(void)
+{
+	struct sim_config config = config_of(
+	    &(struct hard_case){.mode = "raft", .faults = 2, .plot = epochs_stateless_pair_play});
+	for (config.seed = 1; config.seed <= PLOT_SEEDS; config.seed++)
+		(void)run_passing(&config);
+}
+
 static const struct unit_story stories[] = {
     {"writes behind STOP are skipped, in all instances", writes_behind_stop_are_skipped},
     {"time stands still", time_stands_still},
@@ -236,6 +268,8 @@ static const struct unit_story stories[] = {
     {"a replica without the opening state waits", a_replica_without_the_opening_state_waits},
     {"it catches up when that state is gone", a_replica_without_a_state_catches_up},
     {"it settles for an older checkpoint", it_settles_for_an_older_checkpoint},
+    {"it starts again if that was not saved", it_starts_without_that_checkpoint},
+    {"a leader does not hand over to it", it_is_no_successor},
     {"nobody votes before the commit point", nobody_votes_before_the_commit_point},
     {"power is cut at each write", power_is_cut_at_each_write},
 };

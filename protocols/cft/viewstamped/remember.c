@@ -249,8 +249,9 @@ vr_remember(struct vr *r, const struct message *m, struct outbox *out)
 	 * A state was fetched that never came to the disk. Nothing has been said since: all is as
 	 * if what came then had been lost, but for views.
 	 */
-	bool behind = log_is_behind(&r->log, &mark) ||
-		      (r->me.config.instances_count > 1 && r->apply.executed + 1 < mark.base);
+	bool needs_state = r->me.config.instances_count > 1 || r->apply.executed == 0;
+	bool behind =
+	    log_is_behind(&r->log, &mark) || (needs_state && r->apply.executed + 1 < mark.base);
 	if (!behind)
 		commit(r, &mark);
 	if (m->header->type == VR_DO_VIEW_CHANGE)

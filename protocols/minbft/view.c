@@ -84,7 +84,8 @@ view_judge(struct minbft *r)
 			heard |= replica_bit(i);
 		if (usable)
 			timely |= replica_bit(i);
-		if (set_has(r->heartbeat.alive | r->heartbeat.late, i) &&
+		bool stays = r->streams[i].at.change <= r->said.change;
+		if (stays && set_has(r->heartbeat.alive | r->heartbeat.late, i) &&
 		    r->heartbeat.disk_ns[i] > r->me.config.view_timeout_ns / 4)
 			writing |= replica_bit(i);
 	}

@@ -195,6 +195,18 @@ lag_probe(struct neobft *r, struct outbox *out)
 	out->sends[out->sends_count - 1].flags |= SEND_SYNCED;
 }
 
+/* A link that delivers in bursts would release all repeats at once, and overflow the queue. */
+static bool
+repeats_pile_up(const struct neobft *r)
+{
+	for (uint32_t i = 0; i < r->me.config.replicas_count && !r->active; i++) {
+		const struct peer *p = &r->peers[i];
+		if (r->me.now_ns - p->heard_ns < 2 * gaps_ns(&p->gaps))
+			return true;
+	}
+	return false;
+}
+
 static void
 on_tick(struct neobft *r, struct outbox *out)
 {
@@ -205,17 +217,16 @@ on_tick(struct neobft *r, struct outbox *out)
 	r->tick++;
 	r->tick_at_ns = r->me.now_ns + r->tick_ns;
 	lag_probe(r, out);
-	if (disk_lag_is_long(&r->lag, &r->me)) {
+	bool lags = disk_lag_is_long(&r->lag, &r->me);
+	if (lags)
 		status_say(r, true, out);
-		if (r->tick % NEOBFT_TICKS_PER_TIMEOUT != 0) {
-			neobft_source_ping(r, out);
-			return;
-		}
+	if (lags ? r->tick % NEOBFT_TICKS_PER_TIMEOUT != 0
+		 : r->tick % NEOBFT_TICKS_IDLE != 0 && repeats_pile_up(r)) {
+		neobft_source_ping(r, out);
+		return;
 	}
 	r->tick_executed = r->executed;
-	/* Each answer has all votes, and so many could crowd a state's blocks out of the queue. */
-	bool spares = r->fetching.seq != 0 && r->tick % NEOBFT_TICKS_FETCHING != 0;
-	if ((troubled && !spares) || r->tick % NEOBFT_TICKS_IDLE == 0)
+	if (troubled || r->tick % NEOBFT_TICKS_IDLE == 0)
 		status_say(r, false, out);
 	r->behind = false;
 	if (neobft_speaks(r) && r->voted > r->stable)

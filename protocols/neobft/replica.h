@@ -37,7 +37,6 @@ enum {
 	NEOBFT_FETCHED_MAX = 32,       /* requests that one FETCH brings */
 	NEOBFT_FETCHES_AHEAD = 32,     /* for later holes, in one step */
 	NEOBFT_TICKS_PER_TIMEOUT = 16, /* of the view */
-	NEOBFT_TICKS_FETCHING = 4,     /* ticks between two STATUS messages during a transfer */
 	NEOBFT_TICKS_IDLE = 8,	       /* ticks between two STATUS messages without need */
 	NEOBFT_HOLD_PART = 16,	       /* of a tick: so long what is missing may be late alone */
 	NEOBFT_HOLD_DOUBLINGS = 5,

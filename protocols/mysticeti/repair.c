@@ -416,7 +416,16 @@ have_send(struct mysticeti *r, uint16_t to, struct outbox *out)
 	return true;
 }
 
-/* One message per step: the timer stays due until none is left. */
+static bool
+is_swept(const struct dag *d, uint32_t index)
+{
+	return index < d->pending_count && d->pending[index]->round <= d->top + DAG_NEAR;
+}
+
+/*
+ * One message per step: the timer stays due until none is left. A pass goes on where it was, or
+ * liars' low blocks could fall due again before it reaches the others.
+ */
 void
 mysticeti_sweep(struct mysticeti *r, struct outbox *out)
 {
@@ -427,21 +436,25 @@ mysticeti_sweep(struct mysticeti *r, struct outbox *out)
 		    have_send(r, i, out))
 			return;
 	}
-	for (uint32_t i = 0; i < d->pending_count && d->pending[i]->round <= d->top + DAG_NEAR;
-	     i++) {
-		struct dag_block *b = d->pending[i];
-		if (is_dormant(r, b))
+	for (; is_swept(d, r->repair.swept); r->repair.swept++) {
+		struct dag_block *b = d->pending[r->repair.swept];
+		if (b->ask_ns > r->me.now_ns || is_dormant(r, b))
 			continue;
-		if (b->ask_ns <= r->me.now_ns && b->polled) {
+		if (b->polled) {
 			mysticeti_vote(r, b, member_others(&r->me), true, out);
 			return;
 		}
-		if (b->ask_ns <= r->me.now_ns && ancestors_fetch(r, b, out))
+		if (ancestors_fetch(r, b, out))
 			return;
-		next_ns = min_u64(next_ns, b->ask_ns);
 	}
-	if (!rounds_fetch(r, out) && !awaited_fetch(r, out))
-		r->repair.sweep_ns = next_ns;
+	if (rounds_fetch(r, out) || awaited_fetch(r, out))
+		return;
+	for (uint32_t i = 0; is_swept(d, i); i++) {
+		if (!is_dormant(r, d->pending[i]))
+			next_ns = min_u64(next_ns, d->pending[i]->ask_ns);
+	}
+	r->repair.swept = 0;
+	r->repair.sweep_ns = next_ns;
 }
 
 /*

@@ -128,6 +128,7 @@ struct mysticeti {
 	struct {
 		struct ask *asks;
 		uint64_t sweep_ns; /* when missing blocks are looked for next */
+		uint32_t swept;	   /* where in dag.pending that goes on */
 		uint32_t credit;   /* FETCHes for whole rounds that may go out before an answer or a
 				      tick */
 		uint16_t helper;   /* the peer that is asked for whole rounds */

@@ -223,6 +223,39 @@ quotas_are_not_local(void)
 	mutant_fails(full_allowances_stop_nobody, MYSTICETI_QUOTAS_LOCAL);
 }
 
+enum { LIARS_ROUNDS = 30, FETCH_NS = TIMEOUT_NS / 16 };
+
+static bool last_round_is_asked_for;
+
+static void
+sent_slowly(const struct send *send)
+{
+	if (send->header->type != MYSTICETI_FETCH)
+		return;
+	rig.now_ns += FETCH_NS;
+	last_round_is_asked_for |= send->header->view == LIARS_ROUNDS;
+}
+
+/* Nobody has the parents of f's blocks. As with thousands, a pass outlasts the pause of a retry. */
+static void
+liars_blocks_do_not_starve_a_fetch(void)
+{
+	r = replicas[0];
+	start((struct rig){.way = EVENT_MESSAGE, .sent = sent_slowly});
+	replicas[0] = r;
+	r->own.round = UINT32_MAX;
+	for (uint64_t round = 1; round <= LIARS_ROUNDS; round++)
+		round_give(round, round == 1 ? FULL : FULL " f:abcdn");
+	round_give(LIARS_ROUNDS + 1, "e:abcdg");
+	last_round_is_asked_for = false;
+	uint64_t end_ns = rig.now_ns + 4ULL * LIARS_ROUNDS * FETCH_NS;
+	for (; rig.now_ns < end_ns; rig.now_ns += HOP_NS) {
+		if (mysticeti_replica.deadline(r) <= rig.now_ns)
+			step((struct event){.type = EVENT_TIMEOUT});
+	}
+	CU_ASSERT(last_round_is_asked_for);
+}
+
 static const struct unit_story stories[] = {
     {"a private commit cuts nobody off", a_private_commit_cuts_nobody_off},
     {"uncited blocks do not put off the deciding one",
@@ -230,6 +263,7 @@ static const struct unit_story stories[] = {
     {"a blocked replica still votes", a_blocked_replica_still_votes},
     {"an old block is repaired after loss", an_old_block_is_repaired_after_loss},
     {"names are fetched in a row, and bounded", names_are_fetched_in_a_row_and_bounded},
+    {"liars' blocks do not starve a FETCH", liars_blocks_do_not_starve_a_fetch},
     {"quotas are not local", quotas_are_not_local},
 };
 

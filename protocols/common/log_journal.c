@@ -121,7 +121,7 @@ log_journal_replay(struct log_journal *j, const struct message *m)
 	struct log *log = j->log;
 	struct log_mark mark;
 	memcpy(&mark, m->header->digest, sizeof(mark));
-	if (log_is_behind(log, &mark))
+	if (log_is_behind(log, &mark) || (j->apply->executed == 0 && mark.base > 1))
 		return false;
 	if (m->header->type == j->entry_type)
 		entry_replay(j, m, mark.log != 0);

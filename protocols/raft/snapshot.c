@@ -110,6 +110,8 @@ raft_on_state(struct raft *r, const struct moved *moved, struct outbox *out)
 		id = (struct log_id){moved->seq, LOG_TERM_UNKNOWN};
 	if (id.seq > r->log.committed)
 		log_reset(&r->log, id);
+	else if (r->me.config.durable && r->apply.executed == 0)
+		r->log.first = id.seq + 1; /* without the opening state, replay needs this one */
 	r->journal.incoming = (struct log_id){0};
 	apply_moved(&r->apply, moved, true);
 	requests_moved(&r->requests);

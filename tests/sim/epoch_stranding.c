@@ -126,6 +126,8 @@ epochs_stranding_play(void)
 
 enum { LEADER, SURVIVOR, VICTIM };
 
+static struct sim_script plain; /* the epoch's own, while a plot filters messages */
+
 bool
 epochs_holds_back(const struct snapshots *snapshots)
 {
@@ -136,32 +138,67 @@ static bool
 victim_has_state(void)
 {
 	const struct replica *r = epoch_newest()->sim.nodes[VICTIM].replica;
-	return r->opening_state == OPENING_HERE && !r->transfer.active;
+	return r->opening_state != OPENING_MISSING && !r->transfer.active;
 }
 
-/* The victim fetches a checkpoint that its log reaches, and journals more than a log beyond it. */
-void
-epochs_unsaved_state_play(void)
+/* The victim gets a state, and journals more than a log beyond it before it is saved. */
+static void
+unsaved_state_lose(struct sim *sim, const struct sim_script *then)
 {
-	struct sim *sim = turn_await(replica_bit(VICTIM));
-	uint64_t interval = sim->options.checkpoint_interval;
-	serve_until(2 * interval);
-	restart(&sim->nodes[LEADER]);
-	restart(&sim->nodes[SURVIVOR]);
 	world.stranding.held_back = sim->nodes[VICTIM].replica->archive.snapshots;
 	world.stranding.starved = 0;
 	if (!world_run(world.now_ns + RESUME_S * SECOND_NS, victim_has_state))
 		epochs_stuck_fail("no state is fetched");
-	serve_until(sim->oracle.head + 4 * interval);
+	epoch_newest()->script = *then;
+	serve_until(sim->oracle.head + 4ULL * sim->options.checkpoint_interval);
 	world.stranding.held_back = NULL;
 	power_cut(&sim->nodes[VICTIM]);
+}
+
+void
+epochs_unsaved_state_play(void)
+{
+	struct sim *sim = turn_await(replica_bit(VICTIM));
+	serve_until(2ULL * sim->options.checkpoint_interval);
+	restart(&sim->nodes[LEADER]);
+	restart(&sim->nodes[SURVIVOR]);
+	unsaved_state_lose(sim, &epoch_newest()->script);
+}
+
+static bool
+has_second_checkpoint(void)
+{
+	const struct sim *sim = &epoch_newest()->sim;
+	return sim->oracle.head >= 2ULL * sim->options.checkpoint_interval;
+}
+
+static bool
+split_passes(void *self, struct sim *sim, struct sim_passage *p)
+{
+	const struct message_header *h = (const void *)p->packet->data;
+	bool between = p->from + p->to == LEADER + SURVIVOR;
+	bool opening = p->to == SURVIVOR && h->type == MESSAGE_FETCH && h->seq == 0;
+	return !(between && has_second_checkpoint()) && !opening && plain.message(self, sim, p);
+}
+
+/* The same in Raft, whose log is shorter: the next leader has only the first checkpoint. */
+void
+epochs_unsaved_contained_play(void)
+{
+	struct sim *sim = turn_await(replica_bit(VICTIM));
+	plain = epoch_newest()->script;
+	epoch_newest()->script.message = split_passes;
+	for (uint32_t i = 0; i < TURN_TIMEOUTS && !has_second_checkpoint(); i++) {
+		clients_allow(1, false);
+		(void)world_run(world.now_ns + timeouts_ns(1) / 4, has_second_checkpoint);
+	}
+	restart(&sim->nodes[LEADER]);
+	unsaved_state_lose(sim, &plain);
 }
 
 /* ---- Two replicas without a state, near each other ---------------------------------- */
 
 enum { PAIR = 0x3, FAR_PART = 20 };
-
-static struct sim_script plain; /* the epoch's own */
 
 static bool
 far_passes(void *self, struct sim *sim, struct sim_passage *p)

@@ -70,6 +70,7 @@ void epochs_late_offer_play(void);
 void epochs_stateless_pair_play(void); /* f = 2 */
 /* The program must wrap snapshots_run(), and skip it for those that epochs_holds_back() names. */
 void epochs_unsaved_state_play(void);
+void epochs_unsaved_contained_play(void);
 bool epochs_holds_back(const struct snapshots *snapshots);
 
 /* NULL, or why this configuration cannot have epochs. */

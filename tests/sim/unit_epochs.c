@@ -199,12 +199,18 @@ power_is_cut_at_each_write(void)
 	CU_ASSERT(returns > 0 && cuts > returns);
 }
 
+static bool
+has_epochs(const struct sim_protocol *p)
+{
+	return (p->protocol->flags & PROTOCOL_SINGLE) == 0 && p->needed == 0;
+}
+
 static void
 a_replica_without_a_state_catches_up(void)
 {
 	struct sim_protocol p;
 	for (uint32_t i = 0; sim_mode_at(i, &p); i++) {
-		if ((p.protocol->flags & PROTOCOL_SINGLE) != 0 || p.needed != 0)
+		if (!has_epochs(&p))
 			continue;
 		struct sim_config config = config_of(
 		    &(struct hard_case){.mode = p.protocol->name, .plot = epochs_stranding_play});
@@ -236,24 +242,30 @@ __wrap_snapshots_run(struct snapshots *snapshots)
 }
 
 static void
+plot_passes(const struct hard_case *c)
+{
+	struct sim_config config = config_of(c);
+	for (config.seed = 1; config.seed <= PLOT_SEEDS; config.seed++)
+		(void)run_passing(&config);
+}
+
+static void
 it_starts_without_that_checkpoint(void)
 {
-	static const char *const modes[] = {"vr", "raft", "nopaxos", "specpaxos", "fastpaxos"};
-	for (size_t i = 0; i < sizeof(modes) / sizeof(modes[0]); i++) {
-		struct sim_config config = config_of(
-		    &(struct hard_case){.mode = modes[i], .plot = epochs_unsaved_state_play});
-		for (config.seed = 1; config.seed <= PLOT_SEEDS; config.seed++)
-			(void)run_passing(&config);
+	struct sim_protocol p;
+	for (uint32_t i = 0; sim_mode_at(i, &p); i++) {
+		if (has_epochs(&p) && !p.byzantine)
+			plot_passes(&(struct hard_case){
+			    .mode = p.protocol->name, .plot = epochs_unsaved_state_play});
 	}
+	plot_passes(&(struct hard_case){.mode = "raft", .plot = epochs_unsaved_contained_play});
 }
 
 static void
 it_is_no_successor(void)
 {
-	struct sim_config config = config_of(
+	plot_passes(
 	    &(struct hard_case){.mode = "raft", .faults = 2, .plot = epochs_stateless_pair_play});
-	for (config.seed = 1; config.seed <= PLOT_SEEDS; config.seed++)
-		(void)run_passing(&config);
 }
 
 static const struct unit_story stories[] = {

@@ -273,10 +273,10 @@ vr_repair_on_state(struct vr *r, const struct moved *moved, struct outbox *out)
 	r->stranded = false;
 	/*
 	 * Even with a whole log, replay cannot get here without this state: a sibling has a gap, or
-	 * the opening state is missing.
+	 * the opening state may be missing.
 	 */
 	bool skips = r->me.config.durable && moved->seq > r->apply.executed &&
-		     (r->me.config.instances_count > 1 || apply_is_stateless(&r->apply));
+		     (r->me.config.instances_count > 1 || r->apply.executed == 0);
 	/* Where it stepped back to is committed, but not yet what the journal begins with. */
 	apply_moved(&r->apply, moved, undoing == 0 || moved->seq >= undoing);
 	if (moved->done && moved->seq > r->log.committed)

@@ -90,6 +90,7 @@ epochs_stranding_play(void)
 {
 	struct stranding *s = &world.stranding;
 	uint16_t count = epoch_newest()->sim.replicas_count;
+	check(count > 1);
 	uint16_t victim = (uint16_t)below(count);
 	struct sim *sim = turn_await(replica_bit(victim));
 	bool may_fail = !sim->config->protocol.byzantine;

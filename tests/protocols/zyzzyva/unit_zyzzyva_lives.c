@@ -8,7 +8,7 @@
 #include "tests/protocols/bft/cluster_rig.h"
 
 #include "tests/protocols/bft/endorsement_stories.h"
-#include "tests/protocols/bft/shuffled_lives.h"
+#include "tests/protocols/bft/shuffle_stories.h"
 
 static void
 view_leave(uint16_t replica, struct outbox *out)

@@ -5,8 +5,8 @@
  * heals, a write is served although f replicas are down. The simulator seldom stacks so many lives
  * on one view change. Who includes this has included endorsement_stories.h. One thread.
  */
-#ifndef OSKR_TESTS_BFT_SHUFFLED_LIVES_H
-#define OSKR_TESTS_BFT_SHUFFLED_LIVES_H
+#ifndef OSKR_TESTS_BFT_SHUFFLE_STORIES_H
+#define OSKR_TESTS_BFT_SHUFFLE_STORIES_H
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -729,9 +729,11 @@ sim_loop(struct sim *sim)
 	memory_check(sim);
 	/* What was awaited for its memory may have moved somebody on. */
 	core_settle(sim);
-	/* A speculative state is another than the others' only where somebody lied, or where one
-	   replica alone executes ahead. */
-	bool apart = sim->liars != 0 || sim->sequencers_count > 0;
+	/* A speculative state is another than the others' only where somebody lied, where one
+	   replica alone executes ahead, or while a deposed primary enters the next view. */
+	bool just_changed = sim->report->view_max > 0 &&
+			    sim->now_ns - sim->viewed_ns < sim->plan.protocol.view_timeout_ns;
+	bool apart = sim->liars != 0 || sim->sequencers_count > 0 || just_changed;
 	if (sim->options.tentative || (sim->oracle.tentative && apart))
 		core_stay(sim);
 	states_compare(sim);

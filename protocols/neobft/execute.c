@@ -14,6 +14,14 @@
 
 /* ---- delivery --------------------------------------------------------------------------- */
 
+/* PROBEs and beginnings add checkpoints, so the log's length does not bound their number. */
+bool
+neobft_execute_is_paused(const struct neobft *r)
+{
+	static_assert(2 * (NEOBFT_UNSTABLE_MAX - 1) + 1 <= NEOBFT_VOTES_KEPT, "a common vote");
+	return !r->active || r->recent[1] > r->stable;
+}
+
 /* So far requests are executed: who changes the view stops where the next one begins. */
 static uint64_t
 end_of(const struct neobft *r)
@@ -22,10 +30,7 @@ end_of(const struct neobft *r)
 		return r->retrace;
 	if (r->starting)
 		return r->ending;
-	/* PROBEs and beginnings add checkpoints, so the log's length does not bound their number.
-	 */
-	static_assert(2 * (NEOBFT_UNSTABLE_MAX - 1) + 1 <= NEOBFT_VOTES_KEPT, "a common vote");
-	return r->active && r->recent[1] <= r->stable ? r->top : 0;
+	return neobft_execute_is_paused(r) ? 0 : r->top;
 }
 
 static void

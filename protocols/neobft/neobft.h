@@ -86,6 +86,7 @@ struct tick {
 enum {
 	NEOBFT_PING_OUTLINES = 1, /* the replica accepts outlines */
 	NEOBFT_PING_PAUSE = 2,	  /* it wants no requests numbered until its view is ready */
+	NEOBFT_PING_BUSY = 4,	  /* its execution is paused */
 	NEOBFT_PING_FLAGS = 7,
 };
 

@@ -375,6 +375,8 @@ bool neobft_log_is_fed(const struct neobft *r);
 
 /* ---- execute.c -------------------------------------------------------------------- */
 
+/* Between views, or at three unstable checkpoints. */
+bool neobft_execute_is_paused(const struct neobft *r);
 bool neobft_execute_ready(const struct neobft *r);
 void neobft_execute_deliver(struct neobft *r, struct outbox *out);
 void neobft_execute_on_executed(struct neobft *r, const struct executed *e, struct outbox *out);

@@ -80,6 +80,9 @@ neobft_reports_add(struct neobft_reports *reports, uint32_t faults, const struct
 	reports->pausing &= ~replica_bit(h->sender);
 	if ((ping.batch_size_max & NEOBFT_PING_PAUSE) != 0)
 		reports->pausing |= replica_bit(h->sender);
+	reports->busy &= ~replica_bit(h->sender);
+	if ((ping.batch_size_max & NEOBFT_PING_BUSY) != 0)
+		reports->busy |= replica_bit(h->sender);
 	reports->known = quorum_count(reports->reporters) > 2 * faults;
 	reports->own_offsets_us[h->sender] = own_offset_us(event);
 	for (uint32_t i = 0; i < NEOBFT_REPORTED_COUNT; i++)

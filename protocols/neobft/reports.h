@@ -30,6 +30,7 @@ struct neobft_reports {
 	bool ahead; /* the local clock was found to be, so delays no longer speak for it */
 	replica_set reporters;
 	replica_set pausing; /* those whose latest report has NEOBFT_PING_PAUSE */
+	replica_set busy;    /* the same for NEOBFT_PING_BUSY */
 	replica_set fresh;   /* those that have reported since the last step of a local clock */
 	int64_t own_offsets_us[NEOBFT_REPORTS_MAX];  /* the sequencer's offset at each report */
 	uint64_t pulses[NEOBFT_REPORTS_MAX];	     /* echoed by each replica's latest report */

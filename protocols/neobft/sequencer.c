@@ -57,6 +57,7 @@ struct sequencer {
 	uint64_t wall_us;   /* for the batch that is opened */
 	bool overruled;	    /* the replicas' clocks are used instead of this host's */
 	bool paused;	    /* requests are dropped until a view has begun */
+	bool busy;	    /* q replicas have paused execution: PROBEs and repeats wait */
 	uint64_t number;    /* the last one given */
 	uint64_t first;	    /* that can be sent again */
 	uint64_t backlog;   /* see neobft_reports_backlog() */
@@ -73,6 +74,7 @@ struct sequencer {
 	uint64_t probe_ns;	 /* when the next of them gets one */
 	uint64_t repeats_ns;	 /* when repeats_left is renewed */
 	uint32_t repeats_left;	 /* numbers for requests that are not new */
+	uint64_t repeat_number;	 /* that the last of them got, or one less */
 	uint64_t probes_given;	 /* figures */
 	uint64_t sent_again;
 	uint64_t nonces[REPLICAS_MAX];
@@ -306,9 +308,17 @@ order(struct sequencer *s, const struct message *m, struct outbox *out)
 }
 
 /*
- * In turns and not often, for a liar may ask all the time. Each makes a checkpoint, which displaces
- * the one that a lagging replica is fetching.
+ * Not often, for a liar may ask all the time. Each makes a checkpoint, which displaces the one that
+ * a lagging replica is fetching. If they came faster than checkpoints become stable, requests would
+ * queue behind ever more of them.
  */
+static uint64_t
+probe_due_ns(const struct sequencer *s)
+{
+	return s->probing == 0 || s->busy ? UINT64_MAX : s->probe_ns;
+}
+
+/* The replicas take turns. */
 static void
 probe_order(struct sequencer *s, uint64_t now_ns, struct outbox *out)
 {
@@ -384,6 +394,7 @@ on_ping(struct sequencer *s, const struct event *event, struct outbox *out)
 	/* Even if f of them lie, each reply quorum has a replica that is not ready. */
 	uint32_t quorum = quorum_size(own->replicas_count, own->faults);
 	s->paused = quorum_count(s->reports.pausing) >= quorum;
+	s->busy = quorum_count(s->reports.busy) >= quorum;
 	s->backlog = neobft_reports_backlog(&s->reports, quorum);
 	tick(s, event, out);
 	if (!s->reports.known)
@@ -421,11 +432,14 @@ retry_is_newer(const struct retry *a, const struct retry *b)
 	return a->timestamp != b->timestamp ? a->timestamp > b->timestamp : a->attempt > b->attempt;
 }
 
-/* Replayed requests would make checkpoints faster than a lagging replica can fetch them. */
+/*
+ * Replayed requests would make checkpoints faster than a lagging replica can fetch them, or queue
+ * up faster than slow replicas execute them.
+ */
 static bool
 repeat_admit(struct sequencer *s, uint64_t now_ns)
 {
-	if (now_ns >= s->repeats_ns) {
+	if (now_ns >= s->repeats_ns && !s->busy && s->repeat_number < s->backlog) {
 		uint32_t interval = s->config.checkpoint_interval;
 		s->repeats_ns = now_ns + s->config.view_timeout_ns / REPEATS_PER_TIMEOUT;
 		s->repeats_left = interval != 0 ? interval : INTERVAL_ASSUMED;
@@ -433,6 +447,7 @@ repeat_admit(struct sequencer *s, uint64_t now_ns)
 	if (s->repeats_left == 0)
 		return false;
 	s->repeats_left--;
+	s->repeat_number = s->number + 1;
 	return true;
 }
 
@@ -512,7 +527,7 @@ step(void *self, const struct event *event, struct outbox *out)
 	} else if (event->type == EVENT_TIMEOUT) {
 		if (s->open.count > 0)
 			batch_close(s, out);
-		else if (s->probing != 0 && s->probe_ns <= event->now_ns) {
+		else if (probe_due_ns(s) <= event->now_ns) {
 			probe_order(s, event->now_ns, out);
 		} else if (s->tick_ns <= event->now_ns) {
 			tick(s, event, out);
@@ -528,7 +543,7 @@ deadline(const void *self)
 	const struct sequencer *s = self;
 	if (s->open.count > 0)
 		return 0;
-	return s->probing != 0 && s->probe_ns < s->tick_ns ? s->probe_ns : s->tick_ns;
+	return min_u64(probe_due_ns(s), s->tick_ns);
 }
 
 static void

@@ -41,6 +41,7 @@ ping_send(struct neobft *r, uint32_t index, const struct source *echoed, struct 
 	    .request_size_max = config->request_size_max,
 	    .batch_size_max =
 		config->batch_size_max | (wants_pause(r) ? NEOBFT_PING_PAUSE : 0) |
+		(neobft_execute_is_paused(r) ? NEOBFT_PING_BUSY : 0) |
 		(config->batch_digest != BATCH_DIGEST_WHOLE ? NEOBFT_PING_OUTLINES : 0),
 	    .batch_count_max = config->batch_count_max,
 	    .slots_count = config->slots_count,

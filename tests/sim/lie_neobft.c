@@ -10,7 +10,7 @@
 
 #include "protocols/neobft/neobft.h"
 
-enum { AHEAD = 64, CUT_MAX = 4 };
+enum { AHEAD = 64, CUT_MAX = 4, REPLAYS = 32 };
 
 /* Batches are the sequencer's, which does not lie. */
 static uint32_t
@@ -65,13 +65,18 @@ certificate(struct sim_node *node, struct lie_letter *letter, uint64_t word)
 	return true;
 }
 
-/* Each PROBE that a sequencer numbers adds a checkpoint. */
+/* Each PROBE that a sequencer numbers adds a checkpoint, and each replayed request a slot. */
 static void
-probe_send(struct sim_node *node, struct lie_letter *letter, uint64_t word)
+sequencer_pester(struct sim_node *node, struct lie_letter *letter, uint64_t word)
 {
 	const struct sim *sim = node->sim;
 	uint16_t to =
 	    (uint16_t)(sim->replicas_count + sim->clients_count + word % sim->sequencers_count);
+	struct packet *request = sim->reruns.packets[MESSAGE_REQUEST][0];
+	for (uint32_t i = 0; i < REPLAYS && request != NULL && (word >> 60 & 3) == 0; i++) {
+		request->references++;
+		lie_send_whole(node, to, request);
+	}
 	letter->header->type = NEOBFT_PROBE;
 	letter->proof = PROOF_MAC;
 	letter->body_size = 0;
@@ -87,7 +92,7 @@ invent(struct sim_node *node, struct lie_letter *letter, uint64_t word)
 	const struct packet *old = lie_old(node, types[word % sizeof(types)], word >> 8);
 	struct message_header *h = letter->header;
 	if (node->sim->config->search && word >> 62 == 0) {
-		probe_send(node, letter, word);
+		sequencer_pester(node, letter, word);
 		return false;
 	}
 	if (old == NULL)

@@ -54,6 +54,50 @@ requests_outrun_a_transfer(void)
 	});
 }
 
+static bool
+queue_stays_short(struct sim *sim)
+{
+	const struct neobft *r = node_machine(&sim->nodes[1], 0);
+	if (r->active && r->sources[0].last > neobft_number_of(r, r->executed) + 32 * r->interval)
+		sim_fail(sim, "replays pile up in the sequencer");
+	return false;
+}
+
+static void
+replays_tell(uint64_t write_ns, bool journal_roomy)
+{
+	const struct fault disks = {.kind = FAULT_SLOW_DISK,
+	    .from = REPLICAS,
+	    .start_ns = 50 * MS,
+	    .end_ns = 3000 * MS,
+	    .amount = write_ns};
+	scenario_tell(&(struct scenario){
+	    .id = "replays-queue",
+	    .story = "a replayed request is numbered faster than the replicas write their logs",
+	    .mode = "neobft",
+	    .faulty = R(0),
+	    .disk = true,
+	    .journal_roomy = journal_roomy,
+	    .horizon_ns = 3000 * MS,
+	    .planned = &disks,
+	    .planned_count = 1,
+	    .rules =
+		{
+		    {.type = MESSAGE_REQUEST, .times = 1, .like = is_of_client_0},
+		    {.at_ns = 99 * MS, .every_ns = MS, .times = 2900, .when = request_replay},
+		    {.at_ns = 99 * MS, .when = queue_stays_short, .optional = true},
+		},
+	});
+}
+
+/* Within a view that lasts, and during view changes. */
+static void
+requests_outrun_slow_disks(void)
+{
+	replays_tell(25 * MS, true);
+	replays_tell(60 * MS, false);
+}
+
 static void
 status_hides_a_view(void)
 {
@@ -227,6 +271,7 @@ static const struct unit_story stories[] = {
     STORY(status_feigns_a_slow_disk),
     STORY(hung_disk_keeps_no_view),
     STORY(requests_outrun_a_transfer),
+    STORY(requests_outrun_slow_disks),
     STORY(status_hides_a_view),
     STORY(stable_hides_a_checkpoint),
 };

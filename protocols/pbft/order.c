@@ -647,6 +647,19 @@ order_on_accepted(struct pbft *r, const struct message_header *h, struct outbox 
 }
 
 /*
+ * A replica that learned of the commit outside its view has no COMMIT to repeat, so its DECIDED
+ * counts as one. If the sender is correct, the batch is committed. If not, it could as well have
+ * sent the COMMIT.
+ */
+static void
+decided_complete_quorum(struct pbft *r, struct slot *s, const struct vote *v, struct outbox *out)
+{
+	if (!s->committed && s->accepted && digest_equal(s->digest32, v->digest32) &&
+	    commits_suffice(r, s, s->commits | votes_like(r, s, PHASE_DECIDED, v), out))
+		slot_learn(r, s, VIEW_UNKNOWN, v->digest32, out);
+}
+
+/*
  * f + 1 that say "committed": one of them is correct. So who has missed it need
  * not gather q votes of one view, which may be there no more.
  */
@@ -659,7 +672,9 @@ order_on_decided(struct pbft *r, const struct message *m, struct outbox *out)
 	struct slot *s = log_slot(r, h->seq);
 	struct vote *v = log_vote(r, s, PHASE_DECIDED, h->sender);
 	if (v->present) {
-		if (!digest_equal(v->digest32, h->digest))
+		if (digest_equal(v->digest32, h->digest))
+			decided_complete_quorum(r, s, v, out);
+		else
 			blame(r, h->sender, h->seq, out);
 		return;
 	}

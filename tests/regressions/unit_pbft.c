@@ -97,7 +97,43 @@ instances_find_the_dead_in_turn(void)
 	CU_ASSERT(left);
 }
 
+static struct packet
+commit_of(uint16_t from)
+{
+	return rig.nodes[from].last[PBFT_COMMIT];
+}
+
+/* Replica 3 holds q COMMITs before it enters their view. Then one of their senders dies. */
+static void
+commit_learned_between_views(void)
+{
+	rig_open(1, false);
+	outage_end();
+	rig.nodes[3].deaf = replica_bit(0) | replica_bit(1) | replica_bit(2);
+	rig.lossy = 1ULL << PBFT_COMMIT | 1ULL << PBFT_DECIDED;
+	view_leave(3);
+	view_leave(0);
+	request_give(1, 1);
+	CU_ASSERT_FATAL(replica(1)->active && replica(1)->me.view == 1 && !replica(3)->active);
+	for (uint16_t i = 0; i < 3; i++)
+		rig_give(3, commit_of(i));
+	CU_ASSERT_FATAL(replica(3)->committed == 1 && replica(1)->committed == 0);
+	/* Two COMMITs are no quorum, even if a sender also claims the decision. */
+	struct packet decided = commit_of(0);
+	decided.header.type = PBFT_DECIDED;
+	rig_give(2, commit_of(0));
+	for (uint32_t i = 0; i < 2; i++)
+		rig_give(2, packet_as(0, decided));
+	CU_ASSERT_EQUAL(replica(2)->committed, 0);
+	rig.cut_off = replica_bit(2);
+	rig.nodes[3].deaf = 0;
+	rig.lossy = 1ULL << PBFT_PRE_PREPARE;
+	rig_wait(2 * TIMEOUT_TICKS);
+	CU_ASSERT(rig.nodes[0].written == 1 && replica(0)->me.view == 1);
+}
+
 static const struct unit_story stories[] = {
+    {"pbft_commit_learned_between_views", commit_learned_between_views},
     {"pbft_instances_find_the_dead_in_turn", instances_find_the_dead_in_turn},
     {"pbft_new_view_lost", new_view_lost},
     {"pbft_view_undecidable", view_undecidable},

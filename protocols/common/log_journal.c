@@ -121,8 +121,10 @@ log_journal_replay(struct log_journal *j, const struct message *m)
 	struct log *log = j->log;
 	struct log_mark mark;
 	memcpy(&mark, m->header->digest, sizeof(mark));
-	if (log_is_behind(log, &mark) || (j->apply->executed == 0 && mark.base > 1))
+	if (log_is_behind(log, &mark) || (j->apply->executed == 0 && mark.base > 1)) {
+		j->skipped = true;
 		return false;
+	}
 	if (m->header->type == j->entry_type)
 		entry_replay(j, m, mark.log != 0);
 	else if (m->header->type == j->bounds_type && m->body_size == sizeof(struct bounds))

@@ -50,6 +50,7 @@ struct log_journal {
 	const struct apply *apply;
 	uint8_t entry_type; /* message types for the two kinds of records */
 	uint8_t bounds_type;
+	bool skipped; /* replay has ignored records, which must go before anything is added */
 	struct log_id incoming; /* the snapshot that is being fetched to replace the log, or zero */
 	uint64_t replayed;	/* the commit index in the last record that was replayed */
 };

@@ -276,6 +276,9 @@ DISPATCH_GETTER(struct raft, bool, recovering, r->recovering || r->recovery_unsy
 DISPATCH_GETTER(struct raft, enum machine_lack, lacks,
     r->leader == LEADER_UNKNOWN ? LACKS_LEADER : LACKS_NOTHING);
 DISPATCH_GETTER(struct raft, bool, has_gap, log_journal_has_gap(&r->journal));
+/* On top of a later snapshot, skipped records would count again, and displace newer entries. */
+DISPATCH_GETTER(
+    struct raft, uint64_t, restate_first, r->journal.skipped && r->tick_ns == 0 ? UINT64_MAX : 1);
 DISPATCH_FIGURES(struct raft, figures, GAUGE("view", me.view), GAUGE("committed", log.committed),
     GAUGE("executed_seq", apply.executed), COUNTER("proposals", requests.batches),
     COUNTER("requests_proposed", requests.batched), COUNTER("reads", reads.served),
@@ -321,6 +324,7 @@ const struct machine raft_replica = {
     .recovering = recovering,
     .figures = figures,
     .restate = raft_restate,
+    .restate_first = restate_first,
     .log_view = log_view,
     .accepted = raft_accepted,
     .has_gap = has_gap,

@@ -153,7 +153,11 @@ unsaved_state_lose(struct sim *sim, const struct sim_script *then)
 	epoch_newest()->script = *then;
 	serve_until(sim->oracle.head + 4ULL * sim->options.checkpoint_interval);
 	world.stranding.held_back = NULL;
+	bool lost = sim->nodes[VICTIM].replica->archive.retention.fetched != 0;
 	power_cut(&sim->nodes[VICTIM]);
+	/* Replay has skipped those records. On top of a later snapshot it would not. */
+	if (lost && sim->nodes[VICTIM].replica->archive.retention.counters.compactions == 0)
+		sim_fail(sim, "restart: records that build on a lost state stay in the journal");
 }
 
 void

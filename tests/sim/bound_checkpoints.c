@@ -7,7 +7,7 @@
 #include "protocols/bft/checkpoints.h"
 #include "protocols/common/numbers.h"
 
-enum { PROVEN, VOTED, VOTABLE, WAITING, UNSAVED, UNSAVED_VOTES };
+enum { PROVEN, VOTED, VOTABLE, WAITING, UNSAVED, UNSAVED_VOTES, SAVED };
 
 static uint64_t
 highest(struct sim *sim, uint32_t what, uint16_t replica, uint64_t seq)
@@ -95,7 +95,11 @@ state_unsaved_votes(struct sim_node *node, const struct checkpoints *c, uint64_t
 	struct votes *words = &node->sim->oracle.votes;
 	uint64_t state = about(c->me->config.instance, ABOUT_PROVEN, node->index, UNSAVED);
 	uint64_t before = about(c->me->config.instance, ABOUT_PROVEN, node->index, UNSAVED_VOTES);
-	uint64_t unsaved = node->replica->archive.durable.held ? c->skipped : 0;
+	uint64_t saved = about(c->me->config.instance, ABOUT_PROVEN, node->index, SAVED);
+	/* The engine may be saving a later state, of which the machine has not heard. */
+	if (!node->replica->archive.durable.held)
+		*votes_word(words, saved) = c->skipped;
+	uint64_t unsaved = *votes_word(words, saved) != c->skipped ? c->skipped : 0;
 	uint64_t most = *votes_word(words, before);
 	if (unsaved != 0 && *votes_word(words, state) == unsaved && votes > most)
 		sim_fail(node->sim, "restart: replica %u votes before its fetched state is on disk",

@@ -656,7 +656,11 @@ timer_due_ns(const struct shard *s, uint32_t machine)
 	return waits ? due_ns + CONGESTED_RETRIES * s->distance.timing.retry_ns : due_ns;
 }
 
-/* "What has arrived is handled before any timer fires": so this comes after. */
+/*
+ * "What has arrived is handled before any timer fires": so this comes after. A machine does its
+ * most urgent task first. Input that keeps such a task due would starve the others, so now and then
+ * a replica catches up on all of them.
+ */
 static uint32_t
 timers_run(struct shard *s)
 {
@@ -668,8 +672,10 @@ timers_run(struct shard *s)
 	    .frontier = s->frontier,
 	};
 	uint32_t steps = 0;
+	bool catches_up = s->late_bursts == SHARD_LATE_BURSTS;
+	uint32_t most = catches_up ? SHARD_TIMEOUTS_LATE_MAX : SHARD_TIMEOUTS_MAX;
 	for (uint32_t i = 0; i < s->config.machines_count; i++) {
-		for (uint32_t round = 0; round < SHARD_TIMEOUTS_MAX; round++) {
+		for (uint32_t round = 0; round < most; round++) {
 			if (timer_due_ns(s, i) > s->now_ns || !timer_room(s, round))
 				break;
 			uint32_t sends = s->outbox.sends_count;
@@ -680,6 +686,8 @@ timers_run(struct shard *s)
 			steps++;
 		}
 	}
+	bool late = steps >= SHARD_TIMEOUTS_MAX && !catches_up && s->config.own_mask != 0;
+	s->late_bursts = late ? s->late_bursts + 1 : 0;
 	return steps;
 }
 

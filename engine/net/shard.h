@@ -30,6 +30,8 @@ enum {
 	SHARD_BURST_MAX = 64,
 	SHARD_LOOPS_MAX = 16,		/* large messages to oneself, waiting for the next burst */
 	SHARD_TIMEOUTS_MAX = 32,	/* steps on EVENT_TIMEOUT that a machine gets in a burst */
+	SHARD_LATE_BURSTS = 8,		/* if those did not suffice in so many bursts in a row, */
+	SHARD_TIMEOUTS_LATE_MAX = 4096, /* a replica gets so many in the next one */
 	SHARD_SEGMENTS_MAX = 32,	/* segments sent in a burst */
 	SHARD_SEGMENTS_EARLY_MAX = 256, /* more, to free a large buffer for a step */
 	SHARD_OWNER_CLAIMS_MAX = 2,	/* of one of the owner's messages */
@@ -151,6 +153,7 @@ struct shard {
 	struct backlog backlog;	 /* of a paced shard */
 	uint64_t timers_from_ns; /* paced: the owner postpones all machines' timers until then */
 	uint64_t timer_sent_ns;	 /* paced: when a timer last sent a message; 0: never */
+	uint32_t late_bursts;	 /* in a row, with SHARD_TIMEOUTS_MAX timer steps or more */
 	uint32_t slots_count;
 	uint64_t *timestamps; /* with a journal: each slot's highest timestamp in it, at start */
 	struct claims *claims;

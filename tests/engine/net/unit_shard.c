@@ -48,8 +48,12 @@ timers_of_a_burst_are_bounded(void)
 	struct burst b = {0};
 	machine(rig, 0)->due_ns = 0;
 	machine(rig, 0)->timeouts_left = UINT32_MAX;
-	CU_ASSERT_EQUAL(burst_run(rig, &b, 0), SHARD_TIMEOUTS_MAX);
-	CU_ASSERT_EQUAL(burst_run(rig, &b, 0), SHARD_TIMEOUTS_MAX);
+	for (uint32_t i = 0; i < 2 * (SHARD_LATE_BURSTS + 1); i++) {
+		bool catches_up = i % (SHARD_LATE_BURSTS + 1) == SHARD_LATE_BURSTS;
+		rig->steps_count = 0;
+		CU_ASSERT_EQUAL(burst_run(rig, &b, 0),
+		    catches_up ? SHARD_TIMEOUTS_LATE_MAX : SHARD_TIMEOUTS_MAX);
+	}
 	rig_close(rig);
 }
 

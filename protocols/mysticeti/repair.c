@@ -384,15 +384,15 @@ commits_ask(struct mysticeti *r, uint16_t to, uint64_t *next_ns, struct outbox *
 	return true;
 }
 
-/* Names every accepted block of the owed rounds, lowest first. True: a HAVE was sent. */
-static bool
+/* Names every accepted block of the owed rounds, lowest first. */
+static void
 have_send(struct mysticeti *r, uint16_t to, struct outbox *out)
 {
 	const struct dag *d = &r->dag;
 	struct peer *peer = &r->peers[to];
 	if (peer->have.round >= peer->have.end || dag_authors(d, peer->have.round) == 0) {
-		peer->have.end = 0;
-		return false;
+		r->repair.owed &= ~replica_bit(to);
+		return;
 	}
 	const struct draft draft = {.type = MYSTICETI_HAVE,
 	    .flags = SEND_FREE,
@@ -413,7 +413,6 @@ have_send(struct mysticeti *r, uint16_t to, struct outbox *out)
 	}
 	peer->have.twin = more ? peer->have.twin + 1 : 0;
 	peer->have.round += !more;
-	return true;
 }
 
 static bool
@@ -426,14 +425,13 @@ is_swept(const struct dag *d, uint32_t index)
  * One message per step: the timer stays due until none is left. A pass goes on where it was, or
  * liars' low blocks could fall due again before it reaches the others.
  */
-void
-mysticeti_sweep(struct mysticeti *r, struct outbox *out)
+static void
+missing_ask(struct mysticeti *r, struct outbox *out)
 {
 	const struct dag *d = &r->dag;
 	uint64_t next_ns = TIME_NEVER;
 	for (uint16_t i = 0; i < d->n; i++) {
-		if (names_fetch(r, i, out) || commits_ask(r, i, &next_ns, out) ||
-		    have_send(r, i, out))
+		if (names_fetch(r, i, out) || commits_ask(r, i, &next_ns, out))
 			return;
 	}
 	for (; is_swept(d, r->repair.swept); r->repair.swept++) {
@@ -455,6 +453,18 @@ mysticeti_sweep(struct mysticeti *r, struct outbox *out)
 	}
 	r->repair.swept = 0;
 	r->repair.sweep_ns = next_ns;
+}
+
+/* Liars can keep both jobs busy for ever. So these take turns, as do the peers that are served. */
+void
+mysticeti_sweep(struct mysticeti *r, struct outbox *out)
+{
+	bool yields = r->repair.served && r->repair.sweep_ns <= r->me.now_ns;
+	r->repair.served = r->repair.owed != 0 && !yields;
+	if (r->repair.served)
+		have_send(r, fetch_next_served(&r->fetcher, r->repair.owed), out);
+	else
+		missing_ask(r, out);
 }
 
 /*
@@ -494,13 +504,13 @@ haves_owe(struct mysticeti *r, const struct message_header *status, uint64_t slo
 	bool due = RULE(MYSTICETI_COMMITS_PRIVATE)
 		       ? slot < r->repair.claimed || r->repair.ticks >= peer->lag_tick
 		       : r->repair.quiet >= MYSTICETI_TICKS + 2 * r->repair.round_ticks;
-	if (!behind || !due || (!newest && peer->have.end != 0))
+	if (!behind || !due || (!newest && set_has(r->repair.owed, status->sender)))
 		return;
 	peer->have.seq = status->seq;
 	peer->have.round = slot / mysticeti_leaders(&r->me.config) + 1;
 	peer->have.end = peer->have.round + dag_rounds_max(&r->me.config) + 1;
 	peer->have.twin = 0;
-	r->repair.sweep_ns = 0;
+	r->repair.owed |= replica_bit(status->sender);
 }
 
 /* Retries may all go to liars, or be dormant. So a live peer is asked again for what it backs. */

@@ -129,7 +129,7 @@ tick(struct mysticeti *r, struct outbox *out)
 	/* Every step advances. */ \
 	ROW(WHEN(mysticeti_can_advance(r)), IGNORED) \
 	ROW(mysticeti_propose_deadline(r), mysticeti_propose(r, out)) \
-	ROW(r->repair.sweep_ns, mysticeti_sweep(r, out)) \
+	ROW(r->repair.owed != 0 ? 0 : r->repair.sweep_ns, mysticeti_sweep(r, out)) \
 	ROW(WHEN(r->requests.recheck != 0), requests_recheck(&r->requests, out))
 /* clang-format on */
 

@@ -129,6 +129,8 @@ struct mysticeti {
 		struct ask *asks;
 		uint64_t sweep_ns; /* when missing blocks are looked for next */
 		uint32_t swept;	   /* where in dag.pending that goes on */
+		replica_set owed;  /* peers with HAVEs to come */
+		bool served;	   /* the last turn was for those */
 		uint32_t credit;   /* FETCHes for whole rounds that may go out before an answer or a
 				      tick */
 		uint16_t helper;   /* the peer that is asked for whole rounds */

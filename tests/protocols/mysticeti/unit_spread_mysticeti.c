@@ -256,7 +256,48 @@ liars_blocks_do_not_starve_a_fetch(void)
 	CU_ASSERT(last_round_is_asked_for);
 }
 
+static replica_set told_of_blocks;
+
+static void
+sent_to_note(const struct send *send)
+{
+	if (send->header->type == MYSTICETI_HAVE)
+		told_of_blocks |= send->to;
+	last_round_is_asked_for |=
+	    send->header->type == MYSTICETI_FETCH && send->header->view == LIARS_ROUNDS;
+}
+
+/* A busy replica has one timer step per STATUS of b and c, who keep claiming to be at slot 0. */
+static void
+a_liars_questions_starve_nobody(void)
+{
+	r = replicas[0];
+	start((struct rig){.way = EVENT_MESSAGE, .sent = sent_to_note});
+	replicas[0] = r;
+	r->own.round = UINT32_MAX;
+	for (uint64_t round = 1; round <= LIARS_ROUNDS; round++)
+		round_give(round, FULL);
+	timers_run();
+	round_give(LIARS_ROUNDS + 1, "e:abcdg");
+	r->repair.claimed = r->order.cursor.slot;
+	last_round_is_asked_for = false;
+	told_of_blocks = 0;
+	for (uint64_t end_ns = rig.now_ns + TIMEOUT_NS; rig.now_ns < end_ns;) {
+		rig.now_ns += TIMEOUT_NS / 64;
+		const struct draft status = {.type = MYSTICETI_STATUS,
+		    .body_size = sizeof(struct mysticeti_status),
+		    .seq = rig.now_ns};
+		for (uint16_t i = 1; i <= 2; i++)
+			CU_ASSERT(give(
+			    (struct datum){.header = member_header(&r->me, i, &status)}, false));
+		step((struct event){.type = EVENT_TIMEOUT});
+	}
+	CU_ASSERT(last_round_is_asked_for);
+	CU_ASSERT_EQUAL(told_of_blocks, replica_bit(1) | replica_bit(2));
+}
+
 static const struct unit_story stories[] = {
+    {"a liar's questions starve nobody", a_liars_questions_starve_nobody},
     {"a private commit cuts nobody off", a_private_commit_cuts_nobody_off},
     {"uncited blocks do not put off the deciding one",
 	uncited_blocks_do_not_put_off_the_deciding_one},

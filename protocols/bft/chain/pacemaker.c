@@ -361,6 +361,9 @@ pacemaker_on_commit(struct chain *r)
 	/* An empty block does not show that the timeout suffices for one with requests. */
 	if (r->unserved > r->asked && r->requests.pool.count > 0)
 		return;
+	/* An outage is over. The blocks that it has left may have to commit before any request. */
+	if (r->failures > 2U * r->me.config.faults)
+		r->barren = 0;
 	r->failures = 0;
 	r->explained = 0;
 	if (r->backoff.doublings > 0)

@@ -20,7 +20,7 @@ enum {
 	SENT_AGAIN_MAX = 32,	 /* for one FETCH */
 	TICKS_PER_TIMEOUT = 128, /* of the view: the first TICK comes so soon after a request */
 	TICK_DOUBLINGS_MAX = 4,	 /* then they become rarer */
-	PROBES_PER_TIMEOUT = 4,	 /* at most */
+	PROBES_PER_TIMEOUT = 4,	 /* at most, and one in the long run */
 	REPEATS_PER_TIMEOUT = 2, /* checkpoint intervals of requests that are not new, at most */
 	INTERVAL_ASSUMED = 256,	 /* oskr-switch is not told the checkpoint interval */
 	REPLICAS_MAX = SET_BITS,
@@ -72,6 +72,7 @@ struct sequencer {
 	replica_set probing;	 /* who wants a number for nothing, mask */
 	replica_set probe_turns; /* the replicas after the one that got the last, mask */
 	uint64_t probe_ns;	 /* when the next of them gets one */
+	uint64_t probes_paid_ns; /* when that would be at one per timeout */
 	uint64_t repeats_ns;	 /* when repeats_left is renewed */
 	uint32_t repeats_left;	 /* numbers for requests that are not new */
 	uint64_t repeat_number;	 /* that the last of them got, or one less */
@@ -326,7 +327,11 @@ probe_order(struct sequencer *s, uint64_t now_ns, struct outbox *out)
 	uint32_t replica = set_first(waiting != 0 ? waiting : s->probing);
 	s->probing &= ~replica_bit(replica);
 	s->probe_turns = ~set_below(replica + 1);
-	s->probe_ns = now_ns + s->config.view_timeout_ns / PROBES_PER_TIMEOUT;
+	uint64_t timeout_ns = s->config.view_timeout_ns;
+	s->probes_paid_ns = max_u64(s->probes_paid_ns, now_ns) + timeout_ns;
+	uint64_t credit_ns = min_u64(s->probes_paid_ns, PROBES_PER_TIMEOUT * timeout_ns);
+	s->probe_ns =
+	    max_u64(now_ns + timeout_ns / PROBES_PER_TIMEOUT, s->probes_paid_ns - credit_ns);
 	s->probes_given++;
 	ring_reserve(s, 0);
 	keep(s, 0);

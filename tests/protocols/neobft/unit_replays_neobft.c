@@ -234,7 +234,7 @@ last_has_recovered(struct sim *sim)
 {
 	const struct neobft *r = node_machine(&sim->nodes[6], 0);
 	if (r->silent)
-		sim_fail(sim, "a replayed PROBE keeps a replica from recovering");
+		sim_fail(sim, "PROBEs keep a replica from recovering");
 	return true;
 }
 
@@ -266,7 +266,38 @@ old_probe_displaces_the_new(void)
 	});
 }
 
+static void
+probes_outrun_a_transfer(void)
+{
+	static const struct fault faults[] = {
+	    {.kind = FAULT_AMNESIA, .from = R(6), .start_ns = 400 * MS, .end_ns = 401 * MS},
+	    {.kind = FAULT_SLOW, .from = 0x7f, .to = 0x7f, .end_ns = 1000 * MS, .amount = MS},
+	};
+	scenario_tell(&(struct scenario){
+	    .id = "probes-transfer",
+	    .story = "a liar's PROBEs make checkpoints faster than a distant replica fetches them",
+	    .mode = "neobft",
+	    .faults = 2,
+	    .faulty = R(0),
+	    .clients = 2,
+	    .operations = 100,
+	    .planned = faults,
+	    .planned_count = 2,
+	    .rules =
+		{
+		    {.every_ns = 2 * MS,
+			.times = 480,
+			.act = SCENARIO_FORGE,
+			.amount = 1,
+			.mutate = probe_write,
+			.fault = {.from = R(0), .to = R(9)}},
+		    {.at_ns = 900 * MS, .when = last_has_recovered},
+		},
+	});
+}
+
 static const struct unit_story stories[] = {
+    STORY(probes_outrun_a_transfer),
     STORY(old_probe_displaces_the_new),
     STORY(status_feigns_a_slow_disk),
     STORY(hung_disk_keeps_no_view),

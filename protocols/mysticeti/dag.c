@@ -9,6 +9,7 @@ enum {
 	BUCKET_ROUNDS = 256,
 	LOG_INTERVALS = 3, /* one below the stable checkpoint, and two above */
 	SUSPECT_ROUNDS = 4096,
+	TURNS_PER_TIMEOUT = 2, /* see ranks_first() */
 };
 
 /* ---- Memory -------------------------------------------------------------------------------- */
@@ -371,6 +372,17 @@ far_victim(const struct dag *d, struct dag_ref ref, bool full, bool crowded)
 }
 
 /*
+ * A backer's lowest blocks may be claims that wait for a commit, which needs a higher block. It has
+ * only an allowance of those from each author, so the authors take turns to rank first.
+ */
+static bool
+ranks_first(const struct dag *d, struct dag_block *b)
+{
+	uint64_t turn = d->me->now_ns / (d->me->config.view_timeout_ns / TURNS_PER_TIMEOUT + 1);
+	return b->author == turn % d->n && dag_has_ancestors(d, b);
+}
+
+/*
  * Each replica ranks the blocks that it backs by round, and the block whose best rank is worst must
  * go. So no flood evicts the lowest blocks of a correct backer, which are the next to be accepted.
  */
@@ -380,10 +392,11 @@ victim_choose(const struct dag *d, bool full)
 	uint32_t ranks[BFT_REPLICAS_MAX] = {0};
 	uint32_t worst = 0;
 	struct dag_block *victim = NULL;
-	for (uint32_t i = 0; i < d->pending_count; i++) {
-		struct dag_block *b = d->pending[i];
+	for (uint32_t i = 0; i < 2 * d->pending_count; i++) {
+		bool first = i < d->pending_count;
+		struct dag_block *b = d->pending[first ? i : i - d->pending_count];
 		uint32_t best = UINT32_MAX;
-		if (!is_evictable(b, full))
+		if (!is_evictable(b, full) || ranks_first(d, b) != first)
 			continue;
 		for (replica_set rest = b->backers; rest != 0; rest &= rest - 1)
 			best = min_u32(best, ranks[set_first(rest)]++);

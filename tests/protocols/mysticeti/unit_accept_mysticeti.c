@@ -271,6 +271,36 @@ a_flood_evicts_no_correct_history(void)
 	CU_ASSERT(block_of('b', 4) != NULL && block_of('f', 3) != NULL);
 }
 
+/* The correct e has accepted this twin, and the liar g says the same. */
+static void
+backed_twin_give(uint64_t round, const char *text)
+{
+	const struct datum twin = block_at(round, text, 0);
+	dag_back(&r->dag, dag_ref_of(&twin.header), author_of('e'));
+	CU_ASSERT(give(twin, false));
+	dag_back(&r->dag, dag_ref_of(&twin.header), author_of('g'));
+}
+
+/* The claims on f's twins wait for a commit that needs g's. A further block finds the room full. */
+static void
+lower_claims_do_not_always_evict_a_block(void)
+{
+	bool kept = false;
+	for (uint64_t turn = 0; turn < N; turn++) {
+		start((struct rig){.way = EVENT_MESSAGE});
+		rig.now_ns += turn * (TIMEOUT_NS / 2 + 1);
+		r->dag.rooms[true].evictable_max = 4;
+		for (uint64_t round = 1; round <= 4; round++)
+			round_give(round, CORRECT " f:abcde g:abcde");
+		for (uint64_t round = 1; round <= 4; round++)
+			backed_twin_give(round, round < 4 ? "m:abcde" : "n:abcde");
+		round_give(6, "f:abcde");
+		CU_ASSERT_EQUAL(r->dag.evicted, 1);
+		kept |= block_of('n', 4) != NULL;
+	}
+	CU_ASSERT(kept);
+}
+
 static void
 a_liar_backs_as_many_twins_as_a_correct_replica(void)
 {
@@ -445,6 +475,7 @@ static const struct unit_story stories[] = {
     {"a lost state keeps its claims and loses its votes",
 	a_lost_state_keeps_its_claims_and_loses_its_votes},
     {"only votes count, and replays cost nothing", only_votes_count_and_replays_cost_nothing},
+    {"lower claims do not always evict a block", lower_claims_do_not_always_evict_a_block},
     {"a flood evicts no correct history", a_flood_evicts_no_correct_history},
     {"work is linear in what liars send", work_is_linear_in_what_liars_send},
     {"a liar backs as many twins as a correct replica",

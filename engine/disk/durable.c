@@ -192,7 +192,7 @@ refill(void *self, struct send *sends, uint32_t count)
 static void
 announce(struct durable *d)
 {
-	if (d->failed || d->held || records_durable(d) < d->announce_number)
+	if (d->failed || d->held || d->stateless || records_durable(d) < d->announce_number)
 		return;
 	for (; d->announcing != 0; d->announcing &= d->announcing - 1)
 		d->io.note(d->io.self, &d->announcements[__builtin_ctzll(d->announcing)]);

@@ -56,6 +56,7 @@ struct durable {
 	bool failed;
 	bool others_wait;   /* the owner's: pillars wait for this journal */
 	bool held;	    /* nothing leaves, whatever is on disk: see retention_fetched() */
+	bool stateless;	    /* the owner's: it has no state yet, so it has not recovered */
 	struct send *sends; /* ring of `capacity`: those that wait, in their order */
 	uint64_t *numbers;  /* likewise: the record that each waits for */
 	/* Operators stop the next replica on a NOTE_RECOVERED, so it waits like a message. */

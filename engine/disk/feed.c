@@ -9,7 +9,7 @@
 #include "engine/base/mutant.h"
 #include "engine/disk/durable.h"
 
-enum feed_flags { FEED_HELD = 1 << 0, FEED_FAILED = 1 << 1 };
+enum feed_flags { FEED_HELD = 1 << 0, FEED_FAILED = 1 << 1, FEED_STATELESS = 1 << 2 };
 
 enum entry_kind {
 	ENTRY_AWAITED, /* a message follows */
@@ -95,6 +95,12 @@ bool
 feed_is_held(const struct feed *f)
 {
 	return (load(&f->from_reader.flags) & FEED_HELD) != 0;
+}
+
+bool
+feed_is_stateless(const struct feed *f)
+{
+	return (load(&f->from_reader.flags) & FEED_STATELESS) != 0;
 }
 
 /* No record wraps, so both pieces of the free space count separately. */
@@ -247,7 +253,9 @@ feed_report(struct feed *f, const struct durable *d)
 		r->marks_count--;
 	}
 	_Atomic uint64_t *version = &f->from_reader.version;
-	publish(&f->from_reader.flags, (d->held ? FEED_HELD : 0u) | (d->failed ? FEED_FAILED : 0u),
+	publish(&f->from_reader.flags,
+	    (d->held ? FEED_HELD : 0u) | (d->failed ? FEED_FAILED : 0u) |
+		(d->stateless ? FEED_STATELESS : 0u),
 	    version);
 	publish(&f->from_reader.tail, r->tail, version);
 	publish(&f->from_reader.durable, r->durable, version);

@@ -95,8 +95,9 @@ feed_has_report(const struct feed *f)
 /* Takes the executor's report into f->writer. Only between bursts. */
 void feed_look(struct feed *f);
 
-/* Is the executor's struct durable held? */
+/* Is the executor's struct durable held? Is it stateless? */
 bool feed_is_held(const struct feed *f);
+bool feed_is_stateless(const struct feed *f);
 
 /* Messages that the ring takes, however large; 0 while the pillar is to pause. */
 uint32_t feed_room(const struct feed *f);

@@ -402,6 +402,7 @@ disk_look(struct pillar *p)
 	struct durable *d = &p->durable;
 	feed_look(d->feed);
 	d->held = feed_is_held(d->feed);
+	d->stateless = feed_is_stateless(d->feed);
 	p->shard->outbox.keeps_ready = durable_room(d);
 	return durable_release(d);
 }

@@ -42,6 +42,8 @@ replica_archive(struct replica *r, bool idle)
 	r->shard->outbox.keeps_ready = archive_run(&r->archive, r->shard);
 	if (idle)
 		archive_wake(&r->archive);
+	r->archive.durable.stateless =
+	    r->opening_state != OPENING_HERE || (r->transfer.active && r->fetched_from == 0);
 	uint32_t released = durable_release(&r->archive.durable);
 	pillars_direct(r);
 	return released;

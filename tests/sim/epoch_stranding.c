@@ -201,6 +201,16 @@ epochs_unsaved_contained_play(void)
 	unsaved_state_lose(sim, &plain);
 }
 
+/* A replica that has lost its disk takes the whole log of a young epoch, but gets no state yet. */
+void
+epochs_slow_recovery_play(void)
+{
+	struct sim *sim = turn_await(replica_bit(VICTIM));
+	sim->nodes[VICTIM].forgets = true;
+	power_cut(&sim->nodes[VICTIM]);
+	world.stranding.starved = 0;
+}
+
 /* ---- Two replicas without a state, near each other ---------------------------------- */
 
 enum { PAIR = 0x3, FAR_PART = 20 };

@@ -67,6 +67,7 @@ void epochs_close(void);
 /* Plots with a replica that lacks the opening state: epoch_stranding.c. */
 void epochs_stranding_play(void);
 void epochs_late_offer_play(void);
+void epochs_slow_recovery_play(void);
 void epochs_stateless_pair_play(void); /* f = 2 */
 /* The program must wrap snapshots_run(), and skip it for those that epochs_holds_back() names. */
 void epochs_unsaved_state_play(void);

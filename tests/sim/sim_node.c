@@ -219,6 +219,9 @@ note_take(void *self, const struct note *note)
 	/* One bit for each instance that votes again: after a restart it may say so twice. */
 	if (node->sim->config->protocol.announces && note->kind == NOTE_RECOVERED)
 		node->recovered |= 1ull << note->instance;
+	if (note->kind == NOTE_RECOVERED && node->disk != NULL &&
+	    node->replica->opening_state != OPENING_HERE)
+		sim_fail(node->sim, "restart: replica %u recovers without a state", node->index);
 	if (node->sim->config->trace == NULL)
 		return;
 	snprintf(text, sizeof(text), note->text, note->values[0], note->values[1], note->values[2]);

@@ -262,6 +262,17 @@ it_starts_without_that_checkpoint(void)
 }
 
 static void
+it_has_not_recovered(void)
+{
+	struct sim_protocol p;
+	for (uint32_t i = 0; sim_mode_at(i, &p); i++) {
+		if (has_epochs(&p) && !p.byzantine)
+			plot_passes(&(struct hard_case){
+			    .mode = p.protocol->name, .plot = epochs_slow_recovery_play});
+	}
+}
+
+static void
 it_is_no_successor(void)
 {
 	plot_passes(
@@ -280,6 +291,7 @@ static const struct unit_story stories[] = {
     {"a replica without the opening state waits", a_replica_without_the_opening_state_waits},
     {"it catches up when that state is gone", a_replica_without_a_state_catches_up},
     {"it settles for an older checkpoint", it_settles_for_an_older_checkpoint},
+    {"it does not report a recovery", it_has_not_recovered},
     {"it starts again if that was not saved", it_starts_without_that_checkpoint},
     {"a leader does not hand over to it", it_is_no_successor},
     {"nobody votes before the commit point", nobody_votes_before_the_commit_point},

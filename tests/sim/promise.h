@@ -135,7 +135,7 @@ void bound_vr(struct oracle *o, uint16_t node, const struct message *m);
 /*
  * Extends the service bound while a replica that died after reporting a slow disk is awaited in a
  * view that another has left. The rest see the same if the first is still writing and the second
- * lies. `left` is the last view that this replica has given up.
+ * lies. `left` is the last view that this replica has given up. It also allows for leniency.h.
  */
 struct heartbeat;
 void state_dead_writer(

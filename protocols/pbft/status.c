@@ -221,6 +221,20 @@ oldest_relay(struct pbft *r, struct outbox *out)
 	return out->large_count != large_count;
 }
 
+/*
+ * A primary that lags may choose a batch beyond its log, which it therefore has not fetched. If the
+ * only holder then fails, the view is lost, but looks viable to the others.
+ */
+static bool
+chosen_batch_is_lost(struct pbft *r)
+{
+	const struct slot *s = log_find(r, r->committed + 1);
+	return s != NULL && s->accepted && status_missing(s) != NULL &&
+	       fetch_is_exhausted(&s->want) &&
+	       r->me.now_ns - s->accepted_ns > r->me.config.view_timeout_ns
+						   << HEARTBEAT_BACKOFF_FREE;
+}
+
 /* Once a tick: is something wrong, and what can be done about it? */
 void
 status_tick(struct pbft *r, struct outbox *out)
@@ -255,6 +269,9 @@ status_tick(struct pbft *r, struct outbox *out)
 	if (r->active && replica_leads(r) && !r->silent && heartbeat_disk_is_slow(&r->heartbeat))
 		view_change_begin(r, r->me.view + 1,
 		    "leaves view %lu for %lu, executed %lu: its own disk is slow", out);
+	if (r->active && replica_leads(r) && !r->silent && chosen_batch_is_lost(r))
+		view_change_begin(r, r->me.view + 1,
+		    "leaves view %lu for %lu, executed %lu: nobody supplies a batch", out);
 	if (needed || r->tick % PBFT_TICKS_IDLE == 0) {
 		r->advancing = !r->status_due &&
 			       (patient || (moved && !needed &&

@@ -218,6 +218,22 @@ lemmas_judge(struct sim_node *node, const struct autobahn *r)
 	}
 }
 
+/* Like broken_view_follow() in sim_service.c, but each slot has its own views. */
+static void
+broken_view_excuse(struct sim_node *node, const struct instance *in)
+{
+	struct sim *sim = node->sim;
+	replica_set liars = sim->liars & set_below(sim->replicas_count);
+	if (liars == 0 || in->slot == 0 || in->view == 0)
+		return;
+	uint64_t *left = votes_word(&sim->oracle.votes, about(0, ABOUT_ABANDONED, 0, in->slot));
+	if (sim->now_ns <= sim->around.horizon_ns)
+		*left = max_u64(*left, in->given_up);
+	else if (in->view == *left && in->given_up < in->view && sim->nodes[set_first(liars)].up)
+		sim->service.excused = min_u64(1U << BACKOFF_DOUBLINGS_MAX,
+		    (sim->now_ns - sim->around.horizon_ns) / sim->options.view_timeout_ns);
+}
+
 /* Two cuts may deliver the same batches, so execution would not show every disagreement. */
 void
 state_autobahn(struct sim_node *node, uint16_t instance, bool opened)
@@ -232,6 +248,8 @@ state_autobahn(struct sim_node *node, uint16_t instance, bool opened)
 		inclusion_judge(node, r, opened);
 	for (uint64_t i = 0; i < AUTOBAHN_OPEN; i++) {
 		const struct value *v = decided_at(r, r->committed + AUTOBAHN_PARALLEL - i);
+		if (node->sim->config->search)
+			broken_view_excuse(node, &r->instances[i]);
 		if (v != NULL &&
 		    !votes_add(&node->sim->oracle.votes, about(0, ABOUT_CERTIFICATE, 0, v->slot),
 			packet_hash(v->digest32, DIGEST_SIZE)))

@@ -8,9 +8,9 @@
 #include "protocols/neobft/replica.h"
 
 /*
- * A replica that has missed a view may reach the next one's state by its old log, which differs in
- * empty slots and duplicates. The equal digest then spares it a transfer. After a restart it may
- * retrace that log.
+ * A replica that has missed a view, or entered one that the others have bypassed, may reach the
+ * next one's state by its old log, which differs in empty slots and duplicates. The equal digest
+ * then spares it a transfer. After a restart it may retrace that log.
  */
 void
 follow_neobft(struct sim_node *node)
@@ -20,7 +20,11 @@ follow_neobft(struct sim_node *node)
 	uint64_t *own = votes_word(&o->votes, about(0, ABOUT_BEGUN, node->index + 1u, 0));
 	uint64_t before = *own;
 	*own = r->start.rank;
-	for (uint64_t rank = before + 1; rank < r->start.rank; rank++) {
+	if (r->made_from != 0)
+		*votes_word(&o->votes, about(0, ABOUT_ABANDONED, 0, r->made.rank)) = r->made_from;
+	uint64_t from = *votes_word(&o->votes, about(0, ABOUT_ABANDONED, 0, r->start.rank));
+	bool bypassed = from != 0 && from < before;
+	for (uint64_t rank = before + !bypassed; rank < r->start.rank; rank++) {
 		uint64_t missed = *votes_word(&o->votes, about(0, ABOUT_BEGUN, 0, rank));
 		if (missed == 0)
 			continue;

@@ -284,11 +284,14 @@ retime(void *self, const struct timing *timing)
 static void
 slots_resume(struct pbft *r, uint64_t *next, uint64_t end, struct outbox *out)
 {
-	for (uint32_t i = 0; i < 2 && *next != 0; i++) {
+	/* A slot may complete a checkpoint, which moves the window, and with it `next` and `end`.
+	 */
+	uint64_t stable = r->checkpoints.stable;
+	for (uint32_t i = 0; i < 2 && *next != 0 && r->checkpoints.stable == stable; i++) {
 		struct slot *s = *next <= end ? log_find(r, *next) : NULL;
+		*next = *next >= end ? 0 : *next + 1;
 		if (s != NULL)
 			order_advance(r, s, out);
-		*next = *next >= end ? 0 : *next + 1;
 	}
 }
 

@@ -96,6 +96,7 @@ engine_sources = files(
   'state/pipeline.c',
   'state/session.c',
   'state/source.c',
+  'state/target.c',
   'state/state.c',
   'state/state_hash.c',
   'state/state_history.c',

@@ -6,13 +6,15 @@
 
 #include "engine/base/zero.h"
 #include "engine/state/source.h"
+#include "engine/state/target.h"
 
 #define MILLISECOND_NS 1000000ull
 
 /* Patience: from a quick network's on, up to four answers of the slowest. */
 #define TIMEOUT_NS_MIN	     (5 * MILLISECOND_NS)
 #define TIMEOUT_LARGE_NS_MIN (20 * MILLISECOND_NS) /* segments may need repair */
-#define TIMEOUT_NS_MAX	     (1000 * MILLISECOND_NS)
+#define TIMEOUT_NS_MAX	     TRANSFER_TIMEOUT_NS_MAX
+#define REPEAT_NS	     TIMEOUT_NS_MAX /* see ask_repeat() */
 /* So long may one peer keep idle ones waiting for what it owes. */
 #define HEDGE_NS (2 * MILLISECOND_NS)
 /* A liar is left out, twice as long each time; one without the checkpoint, shortly. */
@@ -24,10 +26,6 @@
 enum {
 	/* Fewer missing blocks are fetched in one round of single fetches. */
 	PIPELINE_MISSING_MIN = TRANSFER_ASKED_MAX * TRANSFER_FETCH_MAX,
-	STAY_PATIENCES = 8, /* the time that a target is given at first */
-	STAY_DOUBLINGS_MAX = 16,
-	LATE_ROUNDS = 4, /* that double a stay's patience */
-	LATE_DOUBLINGS_MAX = 5,
 	SLOW_DOUBLINGS_MAX = 4, /* of TIMEOUT_NS_MAX, for a peer whose answers come even later */
 	STRIKES_SHIFT_MAX = 6,	/* left out for 64 s at most */
 	EXPIRY_FACTOR = 4,	/* a fetch lasts this many timeouts, though blocks trickle */
@@ -319,6 +317,7 @@ ask_pleased(struct transfer *t, uint64_t now_ns, struct transfer_ask *ask)
 			ask->slow_doublings = 0;
 		ask->timeout_ns = earlier(timeout_ns, ask_timeout_ns_max(ask));
 		ask->useful = true;
+		ask->repeat_ns = TIME_NEVER;
 		ask->live = true;
 	}
 	uint64_t end_ns = ask->sent_ns + EXPIRY_FACTOR * ask->timeout_ns;
@@ -470,139 +469,6 @@ transfer_step(struct transfer *t, uint64_t now_ns, const struct message *m)
 
 /* ---- fetching ---------------------------------------------------------- */
 
-static void
-target_set(struct transfer *t, uint64_t now_ns, uint64_t position, const uint8_t *root32)
-{
-	state_transfer_begin(t->state, position, root32);
-	t->stay.begun_ns = now_ns;
-	t->stay.progress_ns = now_ns;
-	t->stay.gone = 0;
-	t->stay.next = 0;
-	t->active = true;
-	t->dry = false;
-	t->position = position;
-	t->cursor = 0;
-	t->asked_count = 0;
-	t->retries_count = 0;
-	t->counters.begun++;
-	for (uint32_t i = 0; i < TRANSFER_PIPELINES; i++)
-		pipeline_clear(&t->pipelines[i]);
-	for (uint32_t i = 0; i < t->stamp.replicas_count; i++) {
-		struct transfer_ask *ask = &t->asks[i];
-		ask->waiting = 0;
-		ask->number++;
-		/* Who lied stays out; who was slow or had not the other target may have this. */
-		if (ask->strikes == 0)
-			ask->rest_ns = now_ns;
-	}
-}
-
-static uint64_t
-stay_patience_ns(const struct transfer_stay *s)
-{
-	return s->patience_ns << s->late_rounds / LATE_ROUNDS;
-}
-
-/*
- * When a later target may replace this one: after a wait without a block, or when its time is up,
- * because a liar may trickle a checkpoint that nobody else has. That time doubles until a transfer
- * ends, so it comes to suffice for a correct source. A long round trip, which a liar can feign,
- * counts only once in it.
- */
-static uint64_t
-stay_end_ns(const struct transfer *t)
-{
-	const struct transfer_stay *s = &t->stay;
-	uint64_t time_ns = (STAY_PATIENCES * s->patience_ns << s->doublings) - s->patience_ns;
-	return earlier(s->progress_ns, s->begun_ns + time_ns) + stay_patience_ns(s);
-}
-
-/*
- * When pipelines stop fetching a target that is no longer the latest. As long as fewer peers have
- * dropped it than there are correct ones, a correct one serves it.
- */
-static uint64_t
-pipelines_end_ns(const struct transfer *t)
-{
-	uint32_t gone = set_count(t->stay.gone);
-	bool open = false;
-	for (uint32_t i = 0; i < TRANSFER_PIPELINES; i++)
-		open |= t->pipelines[i].open;
-	if (!open || gone + 1 + t->faults >= t->stamp.replicas_count ||
-	    state_transfer_done(t->state))
-		return 0;
-	return t->stay.progress_ns + TIMEOUT_NS_MAX;
-}
-
-/* A deferred target has aged, and may be gone too. So a fresh one is awaited for a while. */
-static uint64_t
-stay_deadline(const struct transfer *t)
-{
-	if (t->stay.next == 0)
-		return TIME_NEVER;
-	return t->stay.patience_ns == 0 ? pipelines_end_ns(t)
-					: stay_end_ns(t) + t->stay.patience_ns;
-}
-
-/* Each offer gets its turn, and then the latest target, so a liar cannot displace any of them. */
-static void
-stay_leave(struct transfer *t, uint64_t now_ns)
-{
-	struct transfer_stay *s = &t->stay;
-	bool served = s->progress_ns > s->begun_ns && now_ns < s->progress_ns + stay_patience_ns(s);
-	s->doublings += served && s->doublings < STAY_DOUBLINGS_MAX;
-	while (s->patience_ns != 0 && s->turn < t->stamp.replicas_count) {
-		const struct transfer_offer *offer = &s->offers[s->turn++];
-		if (offer->position == 0)
-			continue;
-		uint64_t next = s->next;
-		target_set(t, now_ns, offer->position, offer->root32);
-		s->next = next;
-		return;
-	}
-	s->turn = 0;
-	s->late_rounds += s->late && s->late_rounds < LATE_ROUNDS * LATE_DOUBLINGS_MAX;
-	s->late = false;
-	target_set(t, now_ns, s->next, s->next32);
-}
-
-/* An offer only moves forward, so a replayed one does not displace it. */
-void
-transfer_offer(struct transfer *t, uint32_t peer, uint64_t position, const uint8_t *root32)
-{
-	struct transfer_offer *offer = &t->stay.offers[peer];
-	if (!t->active || position <= offer->position)
-		return;
-	offer->position = position;
-	memcpy(offer->root32, root32, DIGEST_SIZE);
-}
-
-static bool
-gone_everywhere(const struct transfer *t)
-{
-	return set_count(t->stay.gone) + 1 == t->stamp.replicas_count;
-}
-
-void
-transfer_begin(struct transfer *t, uint64_t now_ns, uint64_t position, const uint8_t *root32)
-{
-	bool persistent = t->stay.patience_ns != 0;
-	bool pipelining = t->active && now_ns < pipelines_end_ns(t);
-	if (pipelining && position == t->position &&
-	    memcmp(root32, t->state->target32, DIGEST_SIZE) == 0) {
-		t->stay.next = 0;
-		return;
-	}
-	if (!t->active || !(persistent || pipelining) || position <= t->position) {
-		target_set(t, now_ns, position, root32);
-		return;
-	}
-	t->stay.next = position;
-	memcpy(t->stay.next32, root32, DIGEST_SIZE);
-	if (persistent && (now_ns >= stay_end_ns(t) || gone_everywhere(t)))
-		stay_leave(t, now_ns);
-}
-
 void
 transfer_end(struct transfer *t)
 {
@@ -631,8 +497,8 @@ transfer_cancel(struct transfer *t)
 void
 transfer_expire(struct transfer *t, uint64_t now_ns)
 {
-	if (now_ns >= stay_deadline(t) && !transfer_done(t))
-		stay_leave(t, now_ns);
+	if (now_ns >= target_deadline(t) && !transfer_done(t))
+		target_leave(t, now_ns);
 	for (uint32_t i = 0; i < TRANSFER_PIPELINES; i++) {
 		if (pipeline_expiry_ns(&t->pipelines[i]) > now_ns)
 			continue;
@@ -796,6 +662,7 @@ ask_send(struct transfer *t, uint64_t now_ns, const struct transfer_fetch *fetch
 	ask->waiting = UINT32_MAX >> (32 - fetch->count);
 	ask->sent_ns = now_ns;
 	ask->expiry_ns = now_ns + ask->timeout_ns;
+	ask->repeat_ns = now_ns + REPEAT_NS;
 	ask->useful = false;
 	ask->hedged = false;
 	ask->probe = peer_needs_probe(t, fetch->peer);
@@ -852,10 +719,29 @@ ask_write(struct transfer *t, uint64_t now_ns, struct outbox *out)
 	return true;
 }
 
+/* A peer that was very slow is given many seconds, which a lost fetch must not cost. */
+static bool
+ask_repeat(struct transfer *t, uint64_t now_ns, struct outbox *out)
+{
+	for (uint32_t i = 0; t->asked_count > 0 && i < t->stamp.replicas_count; i++) {
+		struct transfer_ask *ask = &t->asks[i];
+		if (ask->waiting == 0 || ask->repeat_ns > now_ns)
+			continue;
+		struct transfer_fetch fetch = {.peer = i, .number = ask->number};
+		fetch.count = (uint32_t)__builtin_popcount(ask->waiting);
+		memcpy(fetch.blocks, ask->blocks, fetch.count * sizeof(*fetch.blocks));
+		ask->repeat_ns = now_ns + REPEAT_NS;
+		fetch_write(t, &fetch, out);
+		return true;
+	}
+	return false;
+}
+
 bool
 transfer_write(struct transfer *t, uint64_t now_ns, struct outbox *out)
 {
-	return ask_write(t, now_ns, out) || source_write(t, now_ns, out);
+	return ask_write(t, now_ns, out) || ask_repeat(t, now_ns, out) ||
+	       source_write(t, now_ns, out);
 }
 
 /* ---- time -------------------------------------------------------------- */
@@ -868,8 +754,8 @@ ask_deadline(const struct transfer *t)
 	uint64_t at_ns = TIME_NEVER;
 	for (uint32_t i = 0; i < t->stamp.replicas_count; i++) {
 		const struct transfer_ask *ask = &t->asks[i];
-		at_ns =
-		    earlier(at_ns, ask->waiting != 0 ? ask->expiry_ns : peer_due_ns(t, i, &work));
+		at_ns = earlier(at_ns, ask->waiting != 0 ? earlier(ask->expiry_ns, ask->repeat_ns)
+							 : peer_due_ns(t, i, &work));
 	}
 	for (uint32_t i = 0; i < TRANSFER_PIPELINES; i++)
 		at_ns = earlier(at_ns, pipeline_expiry_ns(&t->pipelines[i]));
@@ -882,5 +768,5 @@ transfer_deadline(const struct transfer *t, uint64_t now_ns)
 	uint64_t at_ns = source_deadline(t, now_ns);
 	if (t->active)
 		at_ns = earlier(at_ns, state_transfer_done(t->state) ? now_ns : ask_deadline(t));
-	return later(earlier(at_ns, stay_deadline(t)), now_ns);
+	return later(earlier(at_ns, target_deadline(t)), now_ns);
 }

@@ -105,6 +105,7 @@ struct transfer_ask {
 	uint64_t number; /* of the last fetch; only grows */
 	uint64_t sent_ns;
 	uint64_t expiry_ns;	 /* then the rest is asked of others */
+	uint64_t repeat_ns;	 /* it is sent again then, if no block has come */
 	uint64_t timeout_ns;	 /* patience, by how quick it has been */
 	uint64_t trip_ns;	 /* until the first block of its last answer came */
 	uint64_t rest_ns;	 /* left out until then */

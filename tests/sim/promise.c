@@ -261,9 +261,14 @@ state_dead_writer(struct sim_node *node, const struct heartbeat *h, uint64_t vie
 		sim->service.excused = max_u64(sim->service.excused,
 		    min_u64(1U << BACKOFF_DOUBLINGS_MAX,
 			(sim->now_ns - sim->around.horizon_ns) / sim->options.view_timeout_ns));
-	/* The lenient failure detector takes longer than the two timeouts that the bound assumes.
-	 */
-	if (sim->now_ns > sim->around.horizon_ns && set_has(sim->core, node->index) &&
-	    (h->alive & ~h->timely & ~sim->core) != 0)
+	state_lenient(node, h->alive & ~h->timely);
+}
+
+void
+state_lenient(struct sim_node *node, replica_set trusted)
+{
+	struct sim *sim = node->sim;
+	if (sim->config->search && sim->now_ns > sim->around.horizon_ns &&
+	    set_has(sim->core, node->index) && (trusted & ~sim->core) != 0)
 		sim->service.excused = max_u64(sim->service.excused, LENIENCY_TIMEOUTS - 2);
 }

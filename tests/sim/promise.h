@@ -135,11 +135,16 @@ void bound_vr(struct oracle *o, uint16_t node, const struct message *m);
 /*
  * Extends the service bound while a replica that died after reporting a slow disk is awaited in a
  * view that another has left. The rest see the same if the first is still writing and the second
- * lies. `left` is the last view that this replica has given up. It also allows for leniency.h.
+ * lies. `left` is the last view that this replica has given up.
  */
 struct heartbeat;
 void state_dead_writer(
     struct sim_node *node, const struct heartbeat *h, uint64_t view, uint64_t left);
+/*
+ * Only this replica's lenient failure detector trusts these. If one is dead, that takes longer than
+ * the two timeouts that the service bound assumes.
+ */
+void state_lenient(struct sim_node *node, replica_set trusted);
 
 /* No vote is two checkpoints ahead of what may be stable, and a restart makes none stable. */
 struct checkpoints;

@@ -260,6 +260,7 @@ end_extend(const struct neobft *r, uint64_t *end)
 	/* The others may not know that the anchor is stable, and so have less room. */
 	if (r->anchor > r->start.seq)
 		supplied = min_u64(supplied, max_u64(r->bound, r->anchor + 2 * r->interval));
+	uint64_t covered = max_u64(supplied, *end);
 	uint32_t count = 0;
 	for (uint32_t i = 0; i < r->me.config.replicas_count; i++) {
 		const struct stand *stand = &r->peers[i].stand;
@@ -271,7 +272,7 @@ end_extend(const struct neobft *r, uint64_t *end)
 		bool slow = is_linked(r, i) && stand->leaving.rank == r->start.rank;
 		if ((current || slow) && stand->bound <= supplied)
 			*end = max_u64(*end, stand->bound);
-		count += (current && stand->bound <= supplied) || is_unlinked(r, i);
+		count += (current && stand->bound <= covered) || is_unlinked(r, i);
 	}
 	return count == r->me.config.replicas_count || r->start.rank == 0;
 }

@@ -131,11 +131,27 @@ vitals_latency_ns(const struct vitals *v)
 	return speed == 0 ? 0 : ~speed + v->disk_ns;
 }
 
+/* Of the links from these peers that still deliver in bursts. */
+static uint64_t
+gap_longest_ns(const struct vitals *v, replica_set peers)
+{
+	uint64_t longest_ns = 0;
+	for (; peers != 0; peers &= peers - 1) {
+		const struct gaps *g = &v->peers[set_first(peers)].gaps;
+		if (v->me->now_ns - g->ended_ns <= 2 * g->longest_ns)
+			longest_ns = max_u64(longest_ns, gaps_ns(g));
+	}
+	return longest_ns;
+}
+
+/* Its own gaps do not excuse it: if only its link has them, the others do better without it. */
 bool
 vitals_is_deaf(const struct vitals *v, uint32_t replica, uint64_t since_ns)
 {
 	const struct vitals_peer *peer = &v->peers[replica];
-	uint64_t due_ns = vitals_alive_ns(v, max_u64(peer->answered_ns, since_ns));
+	uint64_t due_ns = max_u64(peer->answered_ns, since_ns) +
+			  gap_longest_ns(v, v->me->everybody & ~replica_bit(replica)) +
+			  ALIVE_TIMEOUTS * v->me->config.view_timeout_ns;
 	uint32_t later = 1; /* this replica */
 	for (uint32_t i = 0; i < v->me->config.replicas_count; i++)
 		later += v->peers[i].answered_ns > due_ns;
@@ -194,12 +210,7 @@ gaps_update(struct vitals *v, struct vitals_peer *peer, const struct vitals_prob
 	if (me->now_ns - heard_ns > GAPS_TIMEOUTS_MAX * me->config.view_timeout_ns &&
 	    answer->disk_ns > me->config.view_timeout_ns)
 		peer->gaps = (struct gaps){0};
-	v->gap_ns = 0;
-	for (uint32_t i = 0; i < me->config.replicas_count; i++) {
-		const struct gaps *g = &v->peers[i].gaps;
-		if (me->now_ns - g->ended_ns <= 2 * g->longest_ns)
-			v->gap_ns = max_u64(v->gap_ns, gaps_ns(g));
-	}
+	v->gap_ns = gap_longest_ns(v, me->everybody);
 }
 
 replica_set

@@ -127,11 +127,15 @@ beat_is_current(struct heartbeat *h, const struct message_header *header)
 {
 	const struct member *me = h->me;
 	uint16_t from = header->sender;
-	if (question_is_newest(&h->numbers[from], me, header->view >> NUMBER_SHIFT)) {
-		uint64_t disk_ns = set_has(h->rewound, from) ? header->seq : 0;
-		h->newest_until_ns[from] = me->now_ns + silence_explained_ns(h, disk_ns);
+	bool newest = question_is_newest(&h->numbers[from], me, header->view >> NUMBER_SHIFT);
+	/* After so long without a new number, the sender is dead or its clock was set back. */
+	uint64_t lenient_ns = LENIENCY_TIMEOUTS * me->config.view_timeout_ns;
+	if (newest || me->now_ns > h->newest_until_ns[from] + lenient_ns)
 		h->down_ns[from] =
 		    (header->view & (FLAG_DEAF | FLAG_RECOVERS)) != 0 ? me->now_ns : 0;
+	if (newest) {
+		uint64_t disk_ns = set_has(h->rewound, from) ? header->seq : 0;
+		h->newest_until_ns[from] = me->now_ns + silence_explained_ns(h, disk_ns);
 		return true;
 	}
 	if (me->now_ns < h->newest_until_ns[from] + gaps_ns(&h->gaps[from]))

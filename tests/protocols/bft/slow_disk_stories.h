@@ -201,6 +201,25 @@ restart_with_an_earlier_clock(void)
 	CU_ASSERT_FALSE(older_beat_counts(&h, 101, WRITE_NS));
 }
 
+/* The lenient detector ignores what may be a replay, but not for ever. */
+static void
+recovery_with_an_earlier_clock(void)
+{
+	struct heartbeat h;
+	rig_open(1, true);
+	struct member *me = rig.nodes[PEER].me;
+	heartbeat_init(&h, me, RIG_HEARTBEAT);
+	struct message_header beat = {.sender = SLOW, .view = 1000 << 8};
+	heartbeat_on_message(&h, &(struct message){.header = &beat}, false, NULL);
+	for (uint64_t i = 1; i <= 2ULL * LENIENCY_TIMEOUTS; i++) {
+		me->now_ns += TIMEOUT_NS;
+		beat.view = i << 8 | UNABLE | RECOVERS;
+		heartbeat_on_message(&h, &(struct message){.header = &beat}, false, NULL);
+		CU_ASSERT(i > LENIENCY_TIMEOUTS || h.down_ns[SLOW] == 0);
+	}
+	CU_ASSERT_EQUAL(h.down_ns[SLOW], me->now_ns);
+}
+
 static void
 dead_primary_after_passes(void)
 {
@@ -362,6 +381,7 @@ static const struct unit_story stories[] = {
     {"and although it replays an old heartbeat during each write", liar_replays_heartbeats},
     {"and although two liars are heard by all but the leader", liars_shun_each_leader},
     {"a replica that restarts with an earlier clock is soon heard", restart_with_an_earlier_clock},
+    {"and is known to be recovering", recovery_with_an_earlier_clock},
 };
 
 #endif

@@ -373,13 +373,15 @@ far_victim(const struct dag *d, struct dag_ref ref, bool full, bool crowded)
 
 /*
  * A backer's lowest blocks may be claims that wait for a commit, which needs a higher block. It has
- * only an allowance of those from each author, so the authors take turns to rank first.
+ * only an allowance of those from each author, so the authors take turns to rank first. A turn must
+ * outlast a round trip, so it grows with the stall.
  */
 static bool
 ranks_first(const struct dag *d, struct dag_block *b)
 {
-	uint64_t turn = d->me->now_ns / (d->me->config.view_timeout_ns / TURNS_PER_TIMEOUT + 1);
-	return b->author == turn % d->n && dag_has_ancestors(d, b);
+	uint64_t turn_ns = d->me->config.view_timeout_ns / TURNS_PER_TIMEOUT + 1;
+	turn_ns <<= 63 - __builtin_clzll(1 + d->stall / DAG_STALL_TICKS / d->n);
+	return b->author == d->me->now_ns / turn_ns % d->n && dag_has_ancestors(d, b);
 }
 
 /*

@@ -112,6 +112,7 @@ struct dag {
 	uint32_t pending_next; /* where accept_next() goes on */
 	uint16_t n;
 	uint32_t stuck; /* ticks without progress, while it is needed; set by the owner */
+	uint64_t stall; /* the same without a limit */
 	uint64_t top;	/* the highest round with blocks of a quorum, or that a checkpoint covers */
 	uint64_t high;	/* the highest round with an accepted block */
 	uint64_t mark;

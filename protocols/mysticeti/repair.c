@@ -712,6 +712,7 @@ mysticeti_tick(struct mysticeti *r, struct outbox *out)
 	r->repair.quiet = d->top == r->repair.top ? r->repair.quiet + 1 : 0;
 	r->repair.top = d->top;
 	d->stuck = waits && r->repair.quiet > 0 ? min_u32(d->stuck + 1, STUCK_TICKS_MAX) : 0;
+	d->stall = d->stuck > 0 ? d->stall + 1 : 0;
 	r->repair.waited = min_u32(d->stuck, d->n);
 	if (r->repair.quiet > 0 || r->repair.ticks % MYSTICETI_TICKS == 0)
 		r->repair.helper = (uint16_t)((r->repair.helper + 1) % d->n);

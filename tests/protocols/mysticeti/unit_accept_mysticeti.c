@@ -282,23 +282,33 @@ backed_twin_give(uint64_t round, const char *text)
 }
 
 /* The claims on f's twins wait for a commit that needs g's. A further block finds the room full. */
-static void
-lower_claims_do_not_always_evict_a_block(void)
+static uint32_t
+half_timeouts_kept(uint64_t stall_ticks)
 {
-	bool kept = false;
-	for (uint64_t turn = 0; turn < N; turn++) {
+	uint32_t run = 0;
+	uint32_t longest = 0;
+	for (uint64_t i = 0; i < 4ULL * N; i++) {
 		start((struct rig){.way = EVENT_MESSAGE});
-		rig.now_ns += turn * (TIMEOUT_NS / 2 + 1);
+		rig.now_ns += i * (TIMEOUT_NS / 2 + 1);
 		r->dag.rooms[true].evictable_max = 4;
 		for (uint64_t round = 1; round <= 4; round++)
 			round_give(round, CORRECT " f:abcde g:abcde");
 		for (uint64_t round = 1; round <= 4; round++)
 			backed_twin_give(round, round < 4 ? "m:abcde" : "n:abcde");
+		r->dag.stall = stall_ticks;
 		round_give(6, "f:abcde");
 		CU_ASSERT_EQUAL(r->dag.evicted, 1);
-		kept |= block_of('n', 4) != NULL;
+		run = block_of('n', 4) != NULL ? run + 1 : 0;
+		longest = max_u32(longest, run);
 	}
-	CU_ASSERT(kept);
+	return longest;
+}
+
+static void
+lower_claims_do_not_always_evict_a_block(void)
+{
+	CU_ASSERT_EQUAL(half_timeouts_kept(0), 1);
+	CU_ASSERT_EQUAL(half_timeouts_kept(3ULL * N * DAG_STALL_TICKS), 4);
 }
 
 static void

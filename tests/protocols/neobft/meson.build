@@ -8,6 +8,7 @@ protocol_scenarios += {
   'scenarios_neobft': files('unit_scenarios_neobft.c'),
   'replays_neobft': files('unit_replays_neobft.c'),
 }
+protocol_link_args += {'scenarios_neobft': '-Wl,--wrap=neobft_execute_is_paused'}
 protocol_mutants += {
   'mutants_neobft': files('unit_mutants_neobft.c'),
 }

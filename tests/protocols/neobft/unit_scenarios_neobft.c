@@ -283,6 +283,36 @@ checkpoints_overflow(struct sim *sim)
 	return false;
 }
 
+static bool pause_is_untold;
+
+bool __real_neobft_execute_is_paused(const struct neobft *r);
+bool __wrap_neobft_execute_is_paused(const struct neobft *r);
+
+/* For the PINGs alone: replicas of earlier releases do not report it. */
+bool
+__wrap_neobft_execute_is_paused(const struct neobft *r)
+{
+	return !pause_is_untold && __real_neobft_execute_is_paused(r);
+}
+
+/* A sequencer's machine begins with its configuration. */
+static bool
+sequencer_hurry(struct sim *sim)
+{
+	struct protocol_config *config = node_machine(&sim->nodes[set_first(S(0))], 0);
+	config->view_timeout_ns = sim->options.view_timeout_ns / 4;
+	return true;
+}
+
+/* The story needs PROBEs that pile up, which the sequencer otherwise prevents. */
+static void
+tell_unpaced(const struct scenario *s)
+{
+	pause_is_untold = true;
+	scenario_tell(s);
+	pause_is_untold = false;
+}
+
 static void
 pile_tell(struct pile p)
 {
@@ -316,9 +346,10 @@ pile_tell(struct pile p)
 			.act = SCENARIO_MUTATE,
 			.mutate = bound_inflate},
 		    {.when = checkpoints_overflow, .lasting = true, .optional = true},
+		    {.when = sequencer_hurry},
 		},
 	};
-	scenario_tell(&s);
+	tell_unpaced(&s);
 }
 
 static void
@@ -477,10 +508,11 @@ common_vote_is_kept(void)
 			.mutate = probe_write,
 			.fault = {.from = R(3), .to = S(0)}},
 		    {.like = is_lost_while_spreading, .until = 1, .act = SCENARIO_DROP},
+		    {.when = sequencer_hurry},
 		    {.from = R(3), .after = 1, .lasting = true, .act = SCENARIO_DROP},
 		},
 	};
-	scenario_tell(&s);
+	tell_unpaced(&s);
 }
 
 static bool

@@ -218,6 +218,7 @@ replayed_status_does_not_hide_a_view(void)
 		rig_wait(2);
 	}
 	rig.cut_off = 0x03;
+	rig.lossy = 1ull << PBFT_DECIDED; /* these would spare the others the view change */
 	rig_request(0x7c);
 	for (uint32_t tick = 0; tick < 10 * PBFT_TICKS_PER_TIMEOUT; tick++) {
 		rig_wait(1);

@@ -219,6 +219,7 @@ static const struct scenario primary_follows_scenario = {
 		.seq = SCENARIO_IS(SEQ_APART),
 		.act = SCENARIO_DROP,
 		.lasting = true},
+	    {.type = PBFT_DECIDED, .view = SCENARIO_IS(0), .act = SCENARIO_DROP, .lasting = true},
 	},
     .expect = view_moved,
 };

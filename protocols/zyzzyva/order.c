@@ -49,6 +49,19 @@ orders_deadline(const struct zyzzyva *r)
 	return r->top == r->proposed ? proposal_due_ns(r) : TIME_NEVER;
 }
 
+/* Does the disk show that this replica leads? A large own copy comes back before it does. */
+static bool
+lead_is_saved(struct zyzzyva *r, const struct outbox *out)
+{
+	if (r->lead_saved || out->progress == NULL)
+		return true;
+	struct keep_progress progress = out->progress(out->keeper);
+	if (r->lead_awaited == 0)
+		r->lead_awaited = progress.awaited;
+	r->lead_saved = progress.durable >= r->lead_awaited;
+	return r->lead_saved;
+}
+
 /*
  * "the primary assigns a sequence number n to the request in view v, creates an
  * ORDER-REQ message <<ORDER-REQ, v, n, h_n, d, ND>, m>, and sends it to the
@@ -84,7 +97,7 @@ propose(struct zyzzyva *r, bool chained, struct outbox *out)
 	}
 	outlines_send(&r->me, 32, out);
 	/* See remember.c. */
-	if (r->proposing)
+	if (r->proposing && lead_is_saved(r, out))
 		send->flags |= SEND_FREE;
 	r->proposed++;
 	if (count == 0)

@@ -265,17 +265,16 @@ struct zyzzyva {
 	bool advance_due;	/* ORDER-REQs that follow have not been accepted yet */
 
 	/* With a journal: remember.c. */
-	bool resumed; /* it goes on from that, and has had no event yet */
-	bool
-	    proposing; /* an ORDER-REQ of this run has come back: the journal shows that it leads */
-	bool lead_saved; /* the records up to `lead_awaited`, which include that, are on disk */
-	uint64_t lead_awaited;
-	bool stood;	     /* it has been read where the replica stood */
-	uint64_t final;	     /* so far what is read is executed at once */
-	uint64_t remembered; /* the top when it went on */
-	uint32_t unkept;     /* enum news */
-	uint32_t kept;	     /* bodies, in this step */
-	uint64_t lives_kept; /* lives.changes when the journal had them last */
+	bool resumed;	       /* it goes on from that, and has had no event yet */
+	bool proposing;	       /* an own ORDER-REQ of this run has come back */
+	uint64_t lead_awaited; /* the records up to this one show that it leads */
+	bool lead_saved;       /* they are on disk */
+	bool stood;	       /* it has been read where the replica stood */
+	uint64_t final;	       /* so far what is read is executed at once */
+	uint64_t remembered;   /* the top when it went on */
+	uint32_t unkept;       /* enum news */
+	uint32_t kept;	       /* bodies, in this step */
+	uint64_t lives_kept;   /* lives.changes when the journal had them last */
 
 	/* View changes. */
 	uint64_t recovery; /* 0: not known yet */

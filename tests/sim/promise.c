@@ -248,6 +248,19 @@ oracle_sent(struct oracle *o, uint16_t node, const struct message_header *header
 		hooks->bound(o, node, &m);
 }
 
+/*
+ * Only this replica's lenient failure detector trusts these. If one is dead, that takes longer than
+ * the two timeouts that the service bound assumes.
+ */
+static void
+leniency_excuse(struct sim_node *node, replica_set trusted)
+{
+	struct sim *sim = node->sim;
+	if (sim->config->search && sim->now_ns > sim->around.horizon_ns &&
+	    set_has(sim->core, node->index) && (trusted & ~sim->core) != 0)
+		sim->service.excused = max_u64(sim->service.excused, LENIENCY_TIMEOUTS - 2);
+}
+
 void
 state_dead_writer(struct sim_node *node, const struct heartbeat *h, uint64_t view, uint64_t left)
 {
@@ -261,14 +274,5 @@ state_dead_writer(struct sim_node *node, const struct heartbeat *h, uint64_t vie
 		sim->service.excused = max_u64(sim->service.excused,
 		    min_u64(1U << BACKOFF_DOUBLINGS_MAX,
 			(sim->now_ns - sim->around.horizon_ns) / sim->options.view_timeout_ns));
-	state_lenient(node, h->alive & ~h->timely);
-}
-
-void
-state_lenient(struct sim_node *node, replica_set trusted)
-{
-	struct sim *sim = node->sim;
-	if (sim->config->search && sim->now_ns > sim->around.horizon_ns &&
-	    set_has(sim->core, node->index) && (trusted & ~sim->core) != 0)
-		sim->service.excused = max_u64(sim->service.excused, LENIENCY_TIMEOUTS - 2);
+	leniency_excuse(node, h->alive & ~h->timely);
 }

@@ -140,11 +140,6 @@ void bound_vr(struct oracle *o, uint16_t node, const struct message *m);
 struct heartbeat;
 void state_dead_writer(
     struct sim_node *node, const struct heartbeat *h, uint64_t view, uint64_t left);
-/*
- * Only this replica's lenient failure detector trusts these. If one is dead, that takes longer than
- * the two timeouts that the service bound assumes.
- */
-void state_lenient(struct sim_node *node, replica_set trusted);
 
 /* No vote is two checkpoints ahead of what may be stable, and a restart makes none stable. */
 struct checkpoints;

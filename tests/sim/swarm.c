@@ -162,8 +162,6 @@ confinement_follow(struct sim *sim, const struct sim_passage *passage)
 {
 	const struct fault *load = play.full_load;
 	const struct message_header *h = (const void *)passage->packet->data;
-	if (is_reply(sim, passage) && !set_has(sim->liars, sim->nodes[passage->from].identity))
-		reply_note(sim, h);
 	if (!set_has(load->from, passage->from) || sim->now_ns < play.confined_ns)
 		return;
 	bool answers = sim->config->protocol.byzantine && is_reply(sim, passage) &&
@@ -197,6 +195,8 @@ search_sent(struct sim *sim, struct sim_passage *passage)
 	if (set_has(play.reached, passage->from) && sim->now_ns >= sim->around.horizon_ns &&
 	    is_reply(sim, passage))
 		client_links_restore(sim);
+	if (is_reply(sim, passage) && !set_has(sim->liars, sender->identity))
+		reply_note(sim, header);
 	if (play.full_load != NULL)
 		confinement_follow(sim, passage);
 	if (history_of(sim) != NULL && sim->liars != 0)

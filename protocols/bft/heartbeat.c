@@ -270,8 +270,8 @@ heartbeat_disks_may_hide_quorum(const struct heartbeat *h, replica_set among)
 	const struct protocol_config *config = &h->me->config;
 	replica_set slow = 0;
 	for (uint32_t i = 0; i < config->replicas_count; i++) {
-		bool unknown = config->durable && i != config->self && h->heard_ns[i] == 0;
-		if (unknown || h->disk_ns[i] > config->view_timeout_ns / SLOW_PART)
+		bool lived = i == config->self || h->seen_ns[i] >= h->oldest_ns;
+		if (lived && h->disk_ns[i] > config->view_timeout_ns / SLOW_PART)
 			slow |= replica_bit(i);
 	}
 	replica_set present = slow | h->heard | replica_bit(config->self);

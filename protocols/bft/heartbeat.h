@@ -95,7 +95,10 @@ uint64_t heartbeat_disk_ns(const struct heartbeat *h);
  */
 uint64_t heartbeat_disk_wait_ns(const struct heartbeat *h);
 
-/* Is some disk slow, and is there a quorum `among` those that are heard or have such a disk? */
+/*
+ * Is some disk slow, and is there a quorum `among` those that are heard or have such a disk? Who
+ * has not been heard since the oldest request came is dead, or will count once a heartbeat arrives.
+ */
 bool heartbeat_disks_may_hide_quorum(const struct heartbeat *h, replica_set among);
 
 /* Should a message to oneself have come back by now, even from behind the disk? */

@@ -228,6 +228,7 @@ dead_primary_after_passes(void)
 	rig_open(1, true);
 	heartbeat_init(&h, rig.nodes[PEER].me, RIG_HEARTBEAT);
 	h.passes = HEARTBEAT_CENSORED_PASSES;
+	h.disk_ns[SLOW] = WRITE_NS;
 	CU_ASSERT_EQUAL(heartbeat_timeout_ns(&h, BACKOFF_DOUBLINGS_MAX, COLUMN(asked, 4)),
 	    h.me->config.view_timeout_ns << HEARTBEAT_BACKOFF_FREE);
 	for (uint64_t recovers = 0; recovers < 2; recovers++) {
@@ -255,15 +256,22 @@ short_views_are_passes(void)
 	struct member me = *h.me;
 	uint64_t asked[4] = {0};
 	h.me = &me;
+	for (uint32_t i = 0; i < 4; i++) {
+		h.seen_ns[i] = h.oldest_ns;
+		h.disk_ns[i] = i == PEER ? 0 : WRITE_NS;
+	}
 	for (uint64_t rotation = 0; rotation < 2; rotation++) {
 		me.view = PEER + rotation * me.config.replicas_count;
 		CU_ASSERT_EQUAL(heartbeat_timeout_ns(&h, BACKOFF_DOUBLINGS_MAX, COLUMN(asked, 4)),
 		    me.config.view_timeout_ns * (rotation > 0 ? 2 : 64));
 	}
-	/* And only those whose disks may be slow. */
+	/* And only those who have reported a slow disk since the request came. */
 	me.view = PEER;
-	for (uint32_t i = 0; i < 4; i++)
-		h.heard_ns[i] = 1;
+	h.oldest_ns++;
+	CU_ASSERT_EQUAL(heartbeat_timeout_ns(&h, BACKOFF_DOUBLINGS_MAX, COLUMN(asked, 4)),
+	    me.config.view_timeout_ns * 2);
+	h.oldest_ns--;
+	memset(h.disk_ns, 0, sizeof(h.disk_ns));
 	for (uint32_t slow = 0; slow < 3; slow++) {
 		CU_ASSERT_EQUAL(heartbeat_timeout_ns(&h, BACKOFF_DOUBLINGS_MAX, COLUMN(asked, 4)),
 		    me.config.view_timeout_ns * (slow < 2 ? 2 : 64));

@@ -697,8 +697,10 @@ passes_keep_views_long(void)
 	}
 	uint64_t last = rig.r->me.view;
 	uint64_t timeout_ns = rig.config.view_timeout_ns;
-	for (uint32_t i = 0; i < rig.config.replicas_count; i++)
+	for (uint32_t i = 0; i < rig.config.replicas_count; i++) {
 		rig.r->heartbeat.disk_ns[i] = i == rig.config.self ? 0 : timeout_ns;
+		rig.r->heartbeat.seen_ns[i] = rig.now_ns;
+	}
 	CU_ASSERT_EQUAL(word_comes((uint16_t)last, ZYZZYVA_HEARTBEAT, 1 << 8, 0), STEPPED);
 	CU_ASSERT_EQUAL(leave_deadline(rig.r) - rig.now_ns, timeout_ns << HEARTBEAT_BACKOFF_FREE);
 	grow(last, last + 1, last + 1);

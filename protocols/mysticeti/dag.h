@@ -17,6 +17,7 @@ enum {
 	DAG_NEAR = 8,	/* rounds above `top` in which missing blocks are fetched */
 	DAG_OWN_BATCHES =
 	    8, /* undelivered ones of a correct author; a commit takes about five rounds */
+	DAG_USUAL_ROUNDS = 8,  /* beyond the last commit; an indirect decision fits in them */
 	DAG_ALLOWANCE = 12,    /* undelivered batches of an author that one replica may claim */
 	DAG_STALL_TICKS = 8,   /* a view timeout */
 	DAG_PARENT_ROUNDS = 2, /* settled ones that a checkpoint keeps for the leaders to come */
@@ -129,8 +130,9 @@ struct dag {
  * is an anchor, for at most three rounds in a row.
  *
  * 1. Silent authors are not waited for. This lasts while those outside a quorum could be leading.
- * 2. All are waited for, up to a view timeout. This lasts while the f faulty ones could be leading,
- *    so a network that delivers well within that timeout has a commit by its end.
+ * 2. All are waited for, up to a view timeout, and a leader is given up only by agreement
+ *    (timeouts.c). This lasts while f faulty and f absent ones could be leading, so a network that
+ *    delivers well within that timeout has a commit by its end.
  * 3. The wait grows, until it outlasts any outage. It then stays for another 3f rounds, because
  *    liars who lead in a row can split the votes with twins, and so spend that many without a wait.
  */
@@ -144,7 +146,7 @@ dag_rounds_hasty(const struct protocol_config *config)
 static inline uint32_t
 dag_rounds_timed(const struct protocol_config *config)
 {
-	return dag_rounds_hasty(config) + 3U * config->faults;
+	return dag_rounds_hasty(config) + 6U * config->faults;
 }
 
 static inline uint32_t

@@ -27,6 +27,8 @@ static const struct protocol_rule rules[] = {
     MUTANT(MYSTICETI_COMMITS_PRIVATE, "--search"),
     MUTANT(MYSTICETI_QUOTAS_LOCAL, "--search"),
     MUTANT(MYSTICETI_SIBLINGS_UNCALLED, "--instances 3"),
+    MUTANT(MYSTICETI_ABSTAINS_ALONE, "--search"),
+    MUTANT(MYSTICETI_TIMEOUTS_FORGOTTEN, "--search"),
     {0},
 };
 

@@ -10,4 +10,5 @@ protocols_sources += files(
   'replica.c',
   'restart.c',
   'rule.c',
+  'timeouts.c',
 )

@@ -31,8 +31,16 @@ enum mysticeti_type {
 	 * block of round `view`, or zero.
 	 */
 	MYSTICETI_HAVE,
-	MYSTICETI_VOTE, /* struct mysticeti_vote, on a block of round `view`: see accept.h */
+	MYSTICETI_VOTE,	   /* struct mysticeti_vote, on a block of round `view`: see accept.h */
+	MYSTICETI_TIMEOUT, /* seq: the flags below, on the first leader of round `view` */
 	MYSTICETI_TYPES_END,
+};
+
+/* See timeouts.c. */
+enum {
+	MYSTICETI_TIMEOUT_EXPIRED = 1 << 0,
+	MYSTICETI_TIMEOUT_READY = 1 << 1,
+	MYSTICETI_TIMEOUT_READY_BEFORE = 1 << 2, /* for the round before */
 };
 
 enum mysticeti_setting { MYSTICETI_SET_LEADERS, MYSTICETI_SET_NEARBY };
@@ -92,6 +100,8 @@ enum mysticeti_mutant {
 	MYSTICETI_COMMITS_PRIVATE,  /* the blocks behind a commit are named only once rounds stop */
 	MYSTICETI_QUOTAS_LOCAL,	    /* no batch is accepted beyond the own allowance */
 	MYSTICETI_SIBLINGS_UNCALLED, /* an instance waits behind its fillers for ever */
+	MYSTICETI_ABSTAINS_ALONE,    /* in all stages, the own timer suffices to give up a leader */
+	MYSTICETI_TIMEOUTS_FORGOTTEN, /* after a restart, it is not ready for its last rounds */
 };
 
 extern const struct machine mysticeti_replica;

@@ -12,10 +12,9 @@ enum {
 	LIVELY_ROUNDS = 3, /* an author whose last block is older is not waited for */
 	LATE_STRIDE = 4,   /* its blocks are cited in one round of so many */
 	TARDY_TURNS = 8,   /* times n rounds: a leader that outlasted a wait is not waited for */
-	USUAL_ROUNDS = 8,  /* beyond the last commit; an indirect decision fits in them */
 	WAIT_DOUBLINGS = 6,
-	GROWING_ROUNDS = 2 * DAG_DEPTH - USUAL_ROUNDS, /* of the last stage */
-	GENTLE_ROUNDS = 40,			       /* of those; the rest outlast any outage */
+	GROWING_ROUNDS = 2 * DAG_DEPTH - DAG_USUAL_ROUNDS, /* of the last stage */
+	GENTLE_ROUNDS = 40,   /* of those; the rest outlast any outage */
 	HEAD_START_PART = 64, /* of a round trip: for a block's segments, before deferred replies */
 };
 
@@ -46,31 +45,41 @@ is_overtaken(const struct dag *d, uint64_t round)
 		   RULE(MYSTICETI_WAITS_BEHIND));
 }
 
+static uint64_t
+rounds_late(const struct mysticeti *r, uint64_t round)
+{
+	return round - min_u64(round, committed_round(r) + DAG_USUAL_ROUNDS);
+}
+
 /* The wait doubles up to a view timeout while nothing commits. dag.h has the stages. */
+uint64_t
+mysticeti_patience_ns(const struct mysticeti *r, uint64_t round)
+{
+	const struct protocol_config *config = &r->me.config;
+	uint64_t late = rounds_late(r, round);
+	uint64_t last_stage =
+	    min_u64(late - min_u64(late, dag_rounds_timed(config)), GROWING_ROUNDS);
+	uint64_t doublings = min_u64(late, WAIT_DOUBLINGS) + last_stage / 4 + last_stage -
+			     min_u64(last_stage, GENTLE_ROUNDS);
+	uint64_t part_ns =
+	    min_u64(config->view_timeout_ns / WAIT_PART, TIME_NEVER / 4 >> doublings);
+	return config->round_trip_ns + (part_ns << doublings);
+}
+
 static uint64_t
 wait_ns(const struct mysticeti *r, uint64_t round)
 {
 	const struct protocol_config *config = &r->me.config;
 	const struct dag *d = &r->dag;
 	bool expected[BFT_REPLICAS_MAX];
-	uint64_t late = round - min_u64(round, committed_round(r) + USUAL_ROUNDS);
-	uint64_t doublings = min_u64(late, WAIT_DOUBLINGS);
-	if (is_overtaken(d, round))
-		return 0;
+	uint64_t late = rounds_late(r, round);
 	bool hasty = late <= dag_rounds_hasty(config);
-	uint64_t last_stage =
-	    min_u64(late - min_u64(late, dag_rounds_timed(config)), GROWING_ROUNDS);
-	doublings += last_stage / 4 + last_stage - min_u64(last_stage, GENTLE_ROUNDS);
 	for (uint16_t i = 0; i < d->n; i++) {
 		bool lively = d->authors[i].latest + LIVELY_ROUNDS >= round &&
 			      (r->peers[i].tardy_until <= round || late > 0);
 		expected[i] = i != config->self && (!hasty || (lively && !dag_suspects(d, i)));
 	}
-	if (!rule_awaits(d, round, expected))
-		return 0;
-	uint64_t part_ns =
-	    min_u64(config->view_timeout_ns / WAIT_PART, TIME_NEVER / 4 >> doublings);
-	return config->round_trip_ns + (part_ns << doublings);
+	return rule_awaits(d, round, expected) ? mysticeti_patience_ns(r, round) : 0;
 }
 
 static struct dag_block *
@@ -107,7 +116,10 @@ mysticeti_plan(struct mysticeti *r)
 		r->own.next = next;
 		r->own.urged = next != 0 && (r->dag.high >= next || mysticeti_has_work(r) ||
 						r->order.end < r->order.frontier);
-		r->own.wait_ns = next != 0 ? wait_ns(r, next - 1) : 0;
+		mysticeti_timeouts_plan(r);
+		bool waits = next != 0 && !is_overtaken(&r->dag, next - 1);
+		r->own.wait_ns = waits ? wait_ns(r, next - 1) : 0;
+		r->own.held = waits && mysticeti_timeouts_hold(r, next - 1);
 		r->own.outdated = false;
 	}
 	if (!r->own.urged && r->requests.pool.unordered == 0)
@@ -120,7 +132,7 @@ mysticeti_plan(struct mysticeti *r)
 uint64_t
 mysticeti_propose_deadline(const struct mysticeti *r)
 {
-	if (r->own.next == 0 || (order_is_blocked(r) && r->dag.high < r->own.next))
+	if (r->own.next == 0 || r->own.held || (order_is_blocked(r) && r->dag.high < r->own.next))
 		return TIME_NEVER;
 	return max_u64(
 	    r->own.urged ? 0 : batcher_deadline(&r->requests, 0), r->own.since_ns + r->own.wait_ns);

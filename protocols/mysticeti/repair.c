@@ -312,7 +312,7 @@ rounds_fetch(struct mysticeti *r, struct outbox *out)
 static bool
 waits_long(const struct mysticeti *r)
 {
-	return r->own.since_ns != 0 && r->own.wait_ns > retry_ns(r);
+	return r->own.since_ns != 0 && (r->own.held || r->own.wait_ns > retry_ns(r));
 }
 
 /*
@@ -725,8 +725,10 @@ mysticeti_tick(struct mysticeti *r, struct outbox *out)
 	uint32_t patience = d->n / PATIENCE_REPLICAS;
 	bool amiss =
 	    d->stuck > min_u32(patience, 2 * r->repair.round_ticks) || r->restart.recovering;
-	if (r->repair.ticks++ % (IDLE_TICKS + 2 * patience) == 0 || amiss)
+	if (r->repair.ticks++ % (IDLE_TICKS + 2 * patience) == 0 || amiss) {
 		status_send(r, member_others(&r->me), out);
+		mysticeti_timeouts_repeat(r);
+	}
 	r->repair.blocked = order_is_blocked(r) && r->order.executed == r->repair.executed;
 	state_consider(r, out);
 }

@@ -118,6 +118,8 @@ tick(struct mysticeti *r, struct outbox *out)
 	    mysticeti_on_have(r, m), IGNORED) \
 	ROW(MYSTICETI_VOTE, "VOTE", FROM_PEER, sizeof(struct mysticeti_vote), true, \
 	    mysticeti_on_vote(r, m, out), mysticeti_replay_vote(r, m)) \
+	ROW(MYSTICETI_TIMEOUT, "TIMEOUT", FROM_PEER, 0, true, \
+	    mysticeti_on_timeout(r, h), IGNORED) \
 	ROW(MYSTICETI_SYNCED, "SYNCED", FROM_SELF, 0, true, \
 	    mysticeti_on_synced(r, h), IGNORED) \
 	ROW(MYSTICETI_RECEIPT, "RECEIPT", FROM_NOBODY, 0, false, IGNORED, IGNORED)
@@ -129,6 +131,7 @@ tick(struct mysticeti *r, struct outbox *out)
 	/* Every step advances. */ \
 	ROW(WHEN(mysticeti_can_advance(r)), IGNORED) \
 	ROW(mysticeti_propose_deadline(r), mysticeti_propose(r, out)) \
+	ROW(timeouts_deadline(&r->timeouts), mysticeti_timeouts_on_timer(r, out)) \
 	ROW(r->repair.owed != 0 ? 0 : r->repair.sweep_ns, mysticeti_sweep(r, out)) \
 	ROW(WHEN(r->requests.recheck != 0), requests_recheck(&r->requests, out))
 /* clang-format on */
@@ -165,6 +168,7 @@ step(void *self, const struct event *event, struct outbox *out)
 	if (!r->begun && (event->type == EVENT_MESSAGE || event->type == EVENT_TIMEOUT)) {
 		r->begun = true;
 		r->own.outdated = true;
+		r->restart.round = r->own.round;
 		r->restart.nonce = (r->me.now_ns ^ r->me.config.nonce) | 1;
 		/* A STATUS ends a VOTE whose block was lost, which must not apply to a later copy.
 		 */

@@ -4,7 +4,7 @@
  *
  *     intake.c -> propose.c -> dag.c -> accept.c -> rule.c -> order.c -> the executor
  *     requests    own blocks     ^                  leaders   batches, checkpoints
- *                             repair.c, restart.c
+ *                 timeouts.c  repair.c, restart.c
  */
 #ifndef OSKR_PROTOCOLS_MYSTICETI_REPLICA_H
 #define OSKR_PROTOCOLS_MYSTICETI_REPLICA_H
@@ -81,6 +81,18 @@ struct peer {
 	bool exposed;	  /* a twin of its has been passed on in this tick */
 };
 
+/* Who would give up the first leader of a round. The sets include this replica. */
+struct timeouts {
+	uint64_t round; /* the last one that this replica has cited, or is about to */
+	uint64_t since_ns;
+	uint64_t expiry_ns; /* of the wait; 0: none is running */
+	replica_set expired;
+	replica_set ready;
+	replica_set ready_before; /* for the round before */
+	bool is_over;		  /* the wait */
+	bool untold;		  /* a TIMEOUT is due */
+};
+
 struct mysticeti {
 	struct member me;
 	struct requests requests;
@@ -89,6 +101,7 @@ struct mysticeti {
 	struct intake intake;
 	struct peer *peers;
 	struct fetcher fetcher;
+	struct timeouts timeouts;
 	bool begun;	 /* replay is over */
 	bool may_accept; /* a pending block may have become acceptable */
 	bool may_commit; /* the rule has not seen the present DAG and cursor */
@@ -122,7 +135,8 @@ struct mysticeti {
 		uint64_t since_ns; /* when there first was a reason for `next`; 0: there is none */
 		uint64_t wait_ns;  /* for leaders and votes, from then on */
 		bool urged;	   /* the DAG needs a block, with or without requests */
-		bool outdated;	   /* `next`, `wait_ns` and `urged` must be computed again */
+		bool held;	   /* by a leader that has not been given up, however long */
+		bool outdated; /* `next`, `wait_ns`, `urged` and `held` must be computed again */
 	} own;
 
 	struct {
@@ -151,6 +165,7 @@ struct mysticeti {
 		bool recovering;
 		uint64_t nonce;
 		uint64_t floor;	  /* no former life has signed a later round; 0: not known yet */
+		uint64_t round;	  /* own.round, after replay */
 		uint64_t stable;  /* as the journal has it */
 		uint64_t unsaved; /* a fetched state that is not on disk yet; 0: none */
 		bool due;	  /* what is sent next must wait for the journal */
@@ -225,6 +240,8 @@ void mysticeti_intake_tick(struct mysticeti *r, struct outbox *out);
 /* propose.c. Each step ends with mysticeti_plan(), which the deadline relies on. */
 /* Would rounds go on, if there were no sibling instances? */
 bool mysticeti_has_work(const struct mysticeti *r);
+/* How long the blocks of this round are waited for, once a quorum's are here. */
+uint64_t mysticeti_patience_ns(const struct mysticeti *r, uint64_t round);
 void mysticeti_plan(struct mysticeti *r);
 uint64_t mysticeti_propose_deadline(const struct mysticeti *r);
 void mysticeti_propose(struct mysticeti *r, struct outbox *out);
@@ -233,6 +250,23 @@ void mysticeti_on_synced(struct mysticeti *r, const struct message_header *h);
 /* No block is proposed until the fetched state at `seq` is on disk. */
 void mysticeti_await_snapshot(struct mysticeti *r, uint64_t seq, struct outbox *out);
 void mysticeti_propose_tick(struct mysticeti *r, struct outbox *out);
+
+/* timeouts.c */
+/* After own.next has been computed. */
+void mysticeti_timeouts_plan(struct mysticeti *r);
+/* Must the block after this round, which is timeouts.round, wait for a leader or its votes? */
+bool mysticeti_timeouts_hold(const struct mysticeti *r, uint64_t round);
+void mysticeti_timeouts_on_timer(struct mysticeti *r, struct outbox *out);
+void mysticeti_timeouts_repeat(struct mysticeti *r);
+void mysticeti_on_timeout(struct mysticeti *r, const struct message_header *h);
+
+static inline uint64_t
+timeouts_deadline(const struct timeouts *t)
+{
+	if (t->untold)
+		return 0;
+	return t->expiry_ns != 0 ? t->expiry_ns : TIME_NEVER;
+}
 
 /* order.c. Each step calls mysticeti_advance(), which accepts, commits and delivers. */
 bool mysticeti_can_advance(const struct mysticeti *r);

@@ -4,7 +4,7 @@
 
 enum {
 	WAVE = 3, /* rounds: the leader's, that of the votes, that of the certificates */
-	SLOTS_MAX = (3 * BFT_REPLICAS_MAX + 2 * DAG_DEPTH + WAVE) * MYSTICETI_LEADERS_MAX,
+	SLOTS_MAX = (4 * BFT_REPLICAS_MAX + 2 * DAG_DEPTH + WAVE) * MYSTICETI_LEADERS_MAX,
 };
 static_assert(2 * MYSTICETI_LEADERS_MAX <= 32, "a memo has two bits for each leader");
 

@@ -268,4 +268,14 @@ vote_give(char peer, char name, uint64_t round, struct mysticeti_vote vote)
 	CU_ASSERT(give(datum, false));
 }
 
+static inline void
+timeouts_give(const char *peers, uint64_t round, uint64_t flags)
+{
+	const struct draft draft = {.type = MYSTICETI_TIMEOUT, .view = round, .seq = flags};
+	for (; *peers != '\0'; peers++)
+		CU_ASSERT(
+		    give((struct datum){.header = member_header(&r->me, author_of(*peers), &draft)},
+			false));
+}
+
 #endif

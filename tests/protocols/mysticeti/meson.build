@@ -11,6 +11,7 @@ protocol_mutants += {
   'explore_mysticeti': files('unit_explore_mysticeti.c'),
   'mutants_mysticeti': files('unit_mutants_mysticeti.c'),
   'spread_mysticeti': files('unit_spread_mysticeti.c'),
+  'timeouts_mysticeti': files('unit_timeouts_mysticeti.c'),
 }
 attacked_modes += ['mysticeti']
 test('mysticeti_late_batches', sim_here, args: ['--replay', files('late_batches.schedule')],

@@ -427,55 +427,7 @@ an_overtaken_replica_still_certifies(void)
 	mutant_fails(peers_are_followed, MYSTICETI_CITES_FIRST_TWIN);
 }
 
-static void
-empty_give(uint64_t round, const char *authors, const char *parents, int omitted)
-{
-	for (; *authors != '\0'; authors++) {
-		char text[16];
-		(void)snprintf(text, sizeof(text), "%c:%s", *authors, parents);
-		struct datum b = block_at(round, text, 0);
-		b.header.size = sizeof(b.header) + mysticeti_batch_at(N) + SIGNATURE_SIZE;
-		if (omitted >= 0)
-			b.body[mysticeti_distance_at(N, (uint32_t)omitted)] = 0;
-		CU_ASSERT(give(b, false));
-	}
-}
-
-/*
- * While e is away, f and g keep the rounds going and never vote for the first leader. After its
- * return, the votes are split for as many rounds as two liars can lead, in which nobody waits.
- */
-static void
-liars_cannot_spend_all_rounds_in_an_outage(void)
-{
-	const uint64_t end_ns = 10000000ULL * TIMEOUT_NS;
-	uint64_t last = 1;
-	start((struct rig){.way = EVENT_MESSAGE});
-	round_give(1, "b c d f g");
-	for (; rig.now_ns < end_ns; rig.now_ns += rig.now_ns / 16 + TIMEOUT_NS) {
-		timers_run();
-		if (r->own.round <= last)
-			continue;
-		empty_give(last + 1, "bcd", "abcdfg", -1);
-		empty_give(last + 1, "fg", "abcdfg", (int)(last % N));
-		last++;
-	}
-	CU_ASSERT(r->order.cursor.slot == 0 && last > 60);
-	for (uint64_t round = 1; round <= last; round++)
-		empty_give(round, "e", "abcdefg", -1);
-	for (uint32_t split = 0; split < 3 * (N / 3); split++, last++) {
-		timers_run();
-		empty_give(last + 1, "bcd", "abcdefg", -1);
-		empty_give(last + 1, "efg", "abcdefg", (int)(last % N));
-	}
-	CU_ASSERT_EQUAL(r->order.cursor.slot, 0);
-	for (timers_run(); r->order.cursor.slot == 0 && r->own.round > last; timers_run())
-		empty_give(++last, "bcdefg", "abcdefg", -1);
-	CU_ASSERT(r->order.cursor.slot > 0);
-}
-
 static const struct unit_story stories[] = {
-    {"liars cannot spend all rounds in an outage", liars_cannot_spend_all_rounds_in_an_outage},
     {"a twin takes reliable broadcast", a_twin_takes_reliable_broadcast},
     {"allowances are kept", allowances_are_kept},
     {"votes outlast a power cut", votes_outlast_a_power_cut},

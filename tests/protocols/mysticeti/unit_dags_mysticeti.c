@@ -299,25 +299,26 @@ rounds_without_a_commit_are_bounded(void)
 	CU_ASSERT_EQUAL(r->own.round, dag_rounds_max(&r->me.config));
 }
 
-/* Two rounds are left beside the three that a lying leader could waste. They suffice if b's block
-   gets its votes. */
+/* Three rounds after b's turn, two are left beside the three that a lying leader could waste. */
 static void
 slow_leader_await(uint64_t suspect_until)
 {
 	start((struct rig){.way = EVENT_MESSAGE});
-	const uint64_t round = dag_rounds_max(&r->me.config) - 3 - 2;
+	const uint64_t round = dag_rounds_max(&r->me.config) - 8;
 	rounds_waste(round - 1);
+	CU_ASSERT(mysticeti_patience_ns(r, round + 3) > 130000000ULL * TIMEOUT_NS);
 	r->dag.authors[1].suspect_until = suspect_until;
 	rig.way = EVENT_REMEMBERED;
 	round_give(round, "c:bcd d:bcd");
 	rig.way = EVENT_MESSAGE;
 	timers_run();
-	rig.now_ns += 130000000ULL * TIMEOUT_NS;
+	timeouts_give("cd", round, MYSTICETI_TIMEOUT_READY);
+	rig.now_ns += 8000000ULL * TIMEOUT_NS;
 	timers_run();
 	CU_ASSERT_EQUAL(r->own.round, round);
 	time_pass(TIMEOUT_NS);
 	CU_ASSERT(r->dag.stuck > 0); /* which ends the suspicion */
-	rig.now_ns += 10000000ULL * TIMEOUT_NS;
+	rig.now_ns += 1000000ULL * TIMEOUT_NS;
 	timers_run();
 	CU_ASSERT_EQUAL(r->own.round, round + 1);
 	CU_ASSERT_EQUAL(r->figures.timeouts, 1);

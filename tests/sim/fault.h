@@ -104,6 +104,8 @@ enum preempt_age { PREEMPT_FIRST, PREEMPT_FORMER_LIFE, PREEMPT_LAST, PREEMPT_AGE
 enum { FAULT_VECTORS_ONLY = 1001 };
 /* From this amount on, a lie is told at every chance and never varies. The amount seeds it. */
 enum { FAULT_PERSISTENT = 1 << 20 };
+/* From this amount on, a history leaves no gap in which a leader could commit. */
+#define FAULT_OBSTINATE (UINT64_C(1) << 32)
 
 /* In a swarm's masks of nodes: whoever has this role when the fault begins, or the lie is told. */
 #define ROLE_LEADER  (UINT64_C(1) << 60)

@@ -396,6 +396,12 @@ style_draw(uint64_t seed)
 	style.late_percent = PICK(&r, 0, 0, 10, 25);
 	style.spoils = PICK(&r, 0, 1);
 	style.miss_percent = PICK(&r, 0, 0, 20);
+	if (seed >= FAULT_OBSTINATE) {
+		style.spoils = style.serves = style.votes = true;
+		style.abstainers = PICK(&r, 0, UINT32_MAX, UINT32_MAX);
+		style.late_percent = style.miss_percent = 0;
+		style.lanes = PICK(&r, 1, 1, 1, style.lanes);
+	}
 	return style;
 }
 

@@ -25,6 +25,7 @@ enum {
 	LEAPS_SIEGE = 500,
 	OBSTRUCTION_ODDS = 24, /* one in so many endings in which liars go on */
 	FAIRNESS_ODDS = 12,    /* of all endings */
+	ABSENCE_ODDS = 16,
 	INTERVAL_LONG = 64,
 	CROWD_PER_SLOT = 32,
 	AUDIT_EVERY = 32,
@@ -275,12 +276,6 @@ search_cast_draw(struct sim *sim)
 }
 
 /* ---- Steps ---------------------------------------------------------------------- */
-
-static enum fault_cue
-any_cue(struct drawer *d)
-{
-	return (enum fault_cue)set_first(one_of(d, d->cues));
-}
 
 /* The cluster goes on without one type of message, in all or in part. */
 static void
@@ -623,23 +618,6 @@ work_move(struct drawer *d)
 }
 
 static void
-puppets_move(struct drawer *d)
-{
-	replica_set victims = d->replicas & ~d->liars;
-	step_now(d, PICK(&d->random, 1, 2, 8));
-	add(d, (struct fault){.kind = FAULT_LOAD, .amount = PICK(&d->random, 1, 8, 32)});
-	struct fault f = {.kind = FAULT_HISTORY, .from = d->liars, .amount = below(d, UINT32_MAX)};
-	f.to = chance(d, 70) ? victims : some_of(d, victims);
-	add(d, f);
-	/* Then the others rely on the liars for their quorums. */
-	f = (struct fault){.kind = FAULT_SLOW, .from = one_of(d, victims), .to = d->replicas};
-	f.amount = below(d, 20 * d->model->delay_ns);
-	if (chance(d, 50))
-		add(d, f);
-	wait_for(d, any_cue(d));
-}
-
-static void
 habits_draw(struct drawer *d)
 {
 	static void (*const moves[])(struct drawer * d) = {steps_move, steps_move, steps_move,
@@ -665,7 +643,7 @@ habits_draw(struct drawer *d)
 		a->move = rounds_move;
 	a->style = below(d, UINT32_MAX);
 	if (a->has_puppets && chance(d, 60))
-		a->move = chance(d, 50) ? puppets_move : work_move;
+		a->move = chance(d, 50) ? search_puppets_move : work_move;
 	swarm_subsets_draw(d);
 	a->cue = chance(d, 50) ? CUE_PROPOSED : any_cue(d);
 	a->cut = (enum cut)PICK(&d->random, CUT_NONE, CUT_MUTE, CUT_MUTE, CUT_MUTE, CUT_DEAF,
@@ -842,7 +820,9 @@ search_ending_draw(uint64_t seed, enum search_liars liars)
 		ending = ENDING_BROADCAST;
 	/* A liar's first lie may be its best, so many are tried from states that have seen none. */
 	if (adversary.has_puppets && chance(d, 70))
-		puppets_move(d);
+		search_puppets_move(d);
+	if (adversary.has_puppets && random_mix(seed) % ABSENCE_ODDS == 0)
+		search_absence_move(d);
 	if (!adversary.has_puppets && d->model->faults > 0 && d->sim->config->twins_rounds == 0 &&
 	    random_mix(~seed) % FAIRNESS_ODDS == 0) {
 		search_fairness_ending(d, liars == SEARCH_LIARS_GO_ON);

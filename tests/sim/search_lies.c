@@ -7,7 +7,8 @@
 enum {
 	ALWAYS = 1000,
 	REIGN_BATCHES = 256,
-	STEPS_SKIPPED = 20, /* so that the background faults of the last phase end */
+	ABSENCE_LEAPS = 400, /* far longer than the service bound */
+	STEPS_SKIPPED = 20,  /* so that the background faults of the last phase end */
 };
 
 static replica_set
@@ -299,4 +300,40 @@ search_obstruction_ending(struct drawer *d)
 	/* The service bound allows a liar one long turn, not one in each instance. */
 	if (d->sim->options.instances > 1)
 		lasting_add(d, (struct fault){.kind = FAULT_CRASH, .from = d->liars});
+}
+
+/* ---- Histories ------------------------------------------------------------------ */
+
+void
+search_puppets_move(struct drawer *d)
+{
+	replica_set victims = d->replicas & ~d->liars;
+	step_now(d, PICK(&d->random, 1, 2, 8));
+	add(d, (struct fault){.kind = FAULT_LOAD, .amount = PICK(&d->random, 1, 8, 32)});
+	struct fault f = {.kind = FAULT_HISTORY, .from = d->liars, .amount = below(d, UINT32_MAX)};
+	f.to = chance(d, 70) ? victims : some_of(d, victims);
+	add(d, f);
+	/* Then the others rely on the liars for their quorums. */
+	f = (struct fault){.kind = FAULT_SLOW, .from = one_of(d, victims), .to = d->replicas};
+	f.amount = below(d, 20 * d->model->delay_ns);
+	if (chance(d, 50))
+		add(d, f);
+	wait_for(d, any_cue(d));
+}
+
+void
+search_absence_move(struct drawer *d)
+{
+	replica_set correct = d->replicas & ~d->liars;
+	replica_set away = one_of(d, correct) | (chance(d, 30) ? one_of(d, correct) : 0);
+	search_earlier_faults_end(d);
+	step_now(d, 1);
+	add(d, (struct fault){.kind = FAULT_LOAD, .amount = 8});
+	add(d, (struct fault){.kind = FAULT_PARTITION, .from = away, .to = correct & ~away});
+	add(d, (struct fault){.kind = FAULT_HISTORY,
+		   .from = d->liars,
+		   .to = chance(d, 50) ? correct : correct & ~away,
+		   .amount = below(d, UINT32_MAX) + (chance(d, 80) ? FAULT_OBSTINATE : 0)});
+	add(d, (struct fault){
+		   .kind = FAULT_LEAPS, .from = d->all, .amount = 1 + below(d, ABSENCE_LEAPS)});
 }

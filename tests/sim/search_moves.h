@@ -18,6 +18,12 @@ step_now(struct drawer *d, uint32_t length)
 	};
 }
 
+static inline enum fault_cue
+any_cue(struct drawer *d)
+{
+	return (enum fault_cue)set_first(one_of(d, d->cues));
+}
+
 /* A step without faults. */
 static inline void
 wait_for(struct drawer *d, enum fault_cue cue)
@@ -52,6 +58,10 @@ void search_handover_move(struct drawer *d);
 void search_starvation_move(struct drawer *d);
 /* The replica with the wrong clock gets to lead. */
 void search_clock_move(struct drawer *d);
+/* search_lies.c: the mode's generator writes the liars' histories. */
+void search_puppets_move(struct drawer *d);
+/* search_lies.c: the same while correct replicas are away for long, so quorums need the liars. */
+void search_absence_move(struct drawer *d);
 
 /* Endings: no phase can follow them. */
 

@@ -24,6 +24,7 @@ enum {
 	SLOW_PART = 32,	      /* a write within this part of the view timeout is never slow */
 	SLOW_FACTOR = 8,      /* a slow write takes so many times as long as the others' */
 	SLOW_SAMPLES = 16,    /* slow writes in a row that make a slow disk */
+	BUSY_PASSES = 3, /* so many passes over a request allow a slow replica one more silence */
 };
 
 void
@@ -264,18 +265,40 @@ heartbeat_disk_wait_ns(const struct heartbeat *h)
 	return SILENCE_WRITES * heartbeat_disk_ns(h);
 }
 
-bool
-heartbeat_disks_may_hide_quorum(const struct heartbeat *h, replica_set among)
+/* Load stretches a silence by an unknown factor, so the guess grows while the censorship lasts. */
+static bool
+may_be_busy(const struct heartbeat *h, uint32_t replica)
 {
-	const struct protocol_config *config = &h->me->config;
-	replica_set slow = 0;
-	for (uint32_t i = 0; i < config->replicas_count; i++) {
-		bool lived = i == config->self || h->seen_ns[i] >= h->oldest_ns;
-		if (lived && h->disk_ns[i] > config->view_timeout_ns / SLOW_PART)
-			slow |= replica_bit(i);
+	const struct member *me = h->me;
+	uint64_t factor = 1 + h->passes / BUSY_PASSES;
+	return h->disk_ns[replica] > me->config.view_timeout_ns / SLOW_PART &&
+	       (me->now_ns - h->seen_ns[replica]) / factor <
+		   silence_explained_ns(h, h->disk_ns[replica]);
+}
+
+/* One that waits for its own disk for so long may only think that it hears nobody. */
+static bool
+is_deaf(const struct heartbeat *h, uint32_t replica)
+{
+	return leniency_trusts(h->me, h->down_ns[replica]) &&
+	       silence_explained_ns(h, h->disk_ns[replica]) <=
+		   LENIENCY_TIMEOUTS * h->me->config.view_timeout_ns;
+}
+
+bool
+heartbeat_disks_may_hide_quorum(const struct heartbeat *h, uint16_t leader, replica_set left)
+{
+	replica_set present = h->heard | replica_bit(h->me->config.self);
+	replica_set slow = disk_is_doubtful(h) ? replica_bit(h->me->config.self) : 0;
+	replica_set willing = h->me->everybody & ~left & ~h->recovering;
+	for (replica_set rest = member_others(h->me); rest != 0; rest &= rest - 1) {
+		if (may_be_busy(h, set_first(rest)))
+			slow |= rest & -rest;
+		if (is_deaf(h, set_first(rest)))
+			willing &= ~(rest & -rest);
 	}
-	replica_set present = slow | h->heard | replica_bit(config->self);
-	return slow != 0 && quorum_count(present & among) >= h->me->quorum;
+	return slow != 0 && set_has(present & willing, leader) &&
+	       quorum_count((present | slow) & willing) >= h->me->quorum;
 }
 
 /* Its heartbeats may wait for a disk that is slower than this replica's. */

@@ -96,10 +96,10 @@ uint64_t heartbeat_disk_ns(const struct heartbeat *h);
 uint64_t heartbeat_disk_wait_ns(const struct heartbeat *h);
 
 /*
- * Is some disk slow, and is there a quorum `among` those that are heard or have such a disk? Who
- * has not been heard since the oldest request came is dead, or will count once a heartbeat arrives.
+ * Is some disk slow, and could the view succeed if those with such a disk were only busy? Replicas
+ * that have `left` it, recover or are deaf do not count, nor those that are silent for too long.
  */
-bool heartbeat_disks_may_hide_quorum(const struct heartbeat *h, replica_set among);
+bool heartbeat_disks_may_hide_quorum(const struct heartbeat *h, uint16_t leader, replica_set left);
 
 /* Should a message to oneself have come back by now, even from behind the disk? */
 static inline bool
@@ -125,7 +125,7 @@ enum { HEARTBEAT_CENSORED_PASSES = 3 };
 /*
  * A primary's batch is executed, and the oldest request has waited so long. A censor's load can
  * keep a slow replica too busy to seem alive. So once several views have passed over one request,
- * the silence of slow backups shortens no view until the last such primary's next turn.
+ * slow backups may be silent for longer, until the last such primary's next turn.
  */
 static inline void
 heartbeat_on_batch(struct heartbeat *h, const struct backoff *backoff, uint64_t waited_ns)
@@ -144,13 +144,10 @@ heartbeat_timeout_ns(const struct heartbeat *h, uint32_t doublings, struct colum
 	const struct member *me = h->me;
 	if (doublings > HEARTBEAT_BACKOFF_FREE) {
 		uint16_t primary = bft_primary(&me->config, me->config.instance, me->view);
-		bool heard = primary == me->config.self || set_has(h->heard, primary);
 		replica_set left = column_at_least(asked, me->view + 1);
-		replica_set willing = me->everybody & ~left & ~h->recovering;
-		heard &= set_has(willing, primary);
-		if (heard && h->passes >= HEARTBEAT_CENSORED_PASSES &&
+		if (h->passes >= HEARTBEAT_CENSORED_PASSES &&
 		    me->view - h->passed_view < me->config.replicas_count &&
-		    heartbeat_disks_may_hide_quorum(h, willing))
+		    heartbeat_disks_may_hide_quorum(h, primary, left))
 			return me->config.view_timeout_ns << doublings;
 		if (!heartbeat_view_is_viable(h, replica_bit(primary), left))
 			doublings = HEARTBEAT_BACKOFF_FREE;

@@ -19,6 +19,7 @@ enum {
 	HELD_MAX = 32768,
 	UNABLE = 1 << 1, /* flags of heartbeats */
 	RECOVERS = 1 << 5,
+	DEAF = 1 << 6,
 };
 
 /* What the slow replica has sent waits here for the records that it kept before. */
@@ -226,17 +227,25 @@ dead_primary_after_passes(void)
 	struct heartbeat h;
 	uint64_t asked[4] = {0};
 	rig_open(1, true);
-	heartbeat_init(&h, rig.nodes[PEER].me, RIG_HEARTBEAT);
+	struct member me = *rig.nodes[PEER].me;
+	me.now_ns = TIMEOUT_NS;
+	heartbeat_init(&h, &me, RIG_HEARTBEAT);
 	h.passes = HEARTBEAT_CENSORED_PASSES;
 	h.disk_ns[SLOW] = WRITE_NS;
+	h.seen_ns[SLOW] = h.me->now_ns;
 	CU_ASSERT_EQUAL(heartbeat_timeout_ns(&h, BACKOFF_DOUBLINGS_MAX, COLUMN(asked, 4)),
 	    h.me->config.view_timeout_ns << HEARTBEAT_BACKOFF_FREE);
-	for (uint64_t recovers = 0; recovers < 2; recovers++) {
+	const struct {
+		uint64_t flags;
+		uint64_t disk_ns;
+		uint64_t timeouts;
+	} beats[] = {{0, 0, 64}, {RECOVERS, 0, 2}, {DEAF, 0, 2}, {DEAF, WRITE_NS, 64}};
+	for (uint64_t i = 0; i < sizeof(beats) / sizeof(beats[0]); i++) {
 		struct message_header beat = {
-		    .view = (1 + recovers) << 8 | UNABLE | recovers * RECOVERS};
+		    .view = (1 + i) << 8 | UNABLE | beats[i].flags, .seq = beats[i].disk_ns};
 		heartbeat_on_message(&h, &(struct message){.header = &beat}, false, NULL);
 		CU_ASSERT_EQUAL(heartbeat_timeout_ns(&h, BACKOFF_DOUBLINGS_MAX, COLUMN(asked, 4)),
-		    h.me->config.view_timeout_ns * (recovers ? 2 : 64));
+		    h.me->config.view_timeout_ns * beats[i].timeouts);
 	}
 }
 
@@ -257,7 +266,7 @@ short_views_are_passes(void)
 	uint64_t asked[4] = {0};
 	h.me = &me;
 	for (uint32_t i = 0; i < 4; i++) {
-		h.seen_ns[i] = h.oldest_ns;
+		h.seen_ns[i] = me.now_ns;
 		h.disk_ns[i] = i == PEER ? 0 : WRITE_NS;
 	}
 	for (uint64_t rotation = 0; rotation < 2; rotation++) {
@@ -265,12 +274,15 @@ short_views_are_passes(void)
 		CU_ASSERT_EQUAL(heartbeat_timeout_ns(&h, BACKOFF_DOUBLINGS_MAX, COLUMN(asked, 4)),
 		    me.config.view_timeout_ns * (rotation > 0 ? 2 : 64));
 	}
-	/* And only those who have reported a slow disk since the request came. */
+	/* The excuse ends, but later with further passes. */
 	me.view = PEER;
-	h.oldest_ns++;
+	me.now_ns += 2 * (2 * me.config.view_timeout_ns + 4ULL * WRITE_NS);
 	CU_ASSERT_EQUAL(heartbeat_timeout_ns(&h, BACKOFF_DOUBLINGS_MAX, COLUMN(asked, 4)),
 	    me.config.view_timeout_ns * 2);
-	h.oldest_ns--;
+	h.passes *= 2;
+	CU_ASSERT_EQUAL(heartbeat_timeout_ns(&h, BACKOFF_DOUBLINGS_MAX, COLUMN(asked, 4)),
+	    me.config.view_timeout_ns * 64);
+	/* It covers only those who have reported a slow disk. */
 	memset(h.disk_ns, 0, sizeof(h.disk_ns));
 	for (uint32_t slow = 0; slow < 3; slow++) {
 		CU_ASSERT_EQUAL(heartbeat_timeout_ns(&h, BACKOFF_DOUBLINGS_MAX, COLUMN(asked, 4)),

@@ -487,7 +487,9 @@ order_screen_vote(const struct pbft *r, const struct message *m, struct claims *
 	const struct message_header *h = m->header;
 	if (m->own)
 		return VERDICT_STEP;
-	if (!member_proof_fits(&r->me, h) || !log_holds(r, h->seq))
+	/* A former life's vote would pass for one that the journal has. */
+	if (!member_proof_fits(&r->me, h) || !log_holds(r, h->seq) ||
+	    h->sender == r->me.config.self)
 		return VERDICT_DROP;
 	/* See proposal_is_vote(). */
 	if (h->type == PBFT_PREPARE &&

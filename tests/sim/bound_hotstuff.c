@@ -383,6 +383,9 @@ state_hotstuff(struct sim_node *node, uint16_t instance, bool opened)
 		if (node->disk != NULL)
 			state_unsaved_votes(node, &r->checkpoints, open ? r->voted : 0);
 		state_dead_writer(node, &r->heartbeat, r->view, r->given_up);
+		/* A leader that has come back from such a silence before is waited for. */
+		state_awaited_writers(
+		    node, r->heartbeat.late & r->misjudged & replica_bit(leader_of(r, r->view)));
 	}
 	if (!node->wrote || opened || has_lanes(r))
 		return;

@@ -262,6 +262,17 @@ leniency_excuse(struct sim_node *node, replica_set trusted)
 }
 
 void
+state_awaited_writers(struct sim_node *node, replica_set awaited)
+{
+	struct sim *sim = node->sim;
+	if (sim->now_ns > sim->around.horizon_ns && set_has(sim->core, node->index) &&
+	    (awaited & ~sim->core) != 0)
+		sim->service.excused = max_u64(sim->service.excused,
+		    min_u64(1U << BACKOFF_DOUBLINGS_MAX,
+			(sim->now_ns - sim->around.horizon_ns) / sim->options.view_timeout_ns));
+}
+
+void
 state_dead_writer(struct sim_node *node, const struct heartbeat *h, uint64_t view, uint64_t left)
 {
 	struct sim *sim = node->sim;
@@ -269,10 +280,7 @@ state_dead_writer(struct sim_node *node, const struct heartbeat *h, uint64_t vie
 	    votes_word(&sim->oracle.votes, about(h->me->config.instance, ABOUT_ABANDONED, 0, 0));
 	if (sim->now_ns <= sim->around.horizon_ns)
 		*abandoned = max_u64(*abandoned, left);
-	else if (set_has(sim->core, node->index) && view == *abandoned && left < view &&
-		 (h->late & ~sim->core) != 0)
-		sim->service.excused = max_u64(sim->service.excused,
-		    min_u64(1U << BACKOFF_DOUBLINGS_MAX,
-			(sim->now_ns - sim->around.horizon_ns) / sim->options.view_timeout_ns));
+	else if (view == *abandoned && left < view)
+		state_awaited_writers(node, h->late);
 	leniency_excuse(node, h->alive & ~h->timely);
 }

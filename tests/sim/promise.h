@@ -140,6 +140,8 @@ void bound_vr(struct oracle *o, uint16_t node, const struct message *m);
 struct heartbeat;
 void state_dead_writer(
     struct sim_node *node, const struct heartbeat *h, uint64_t view, uint64_t left);
+/* The same for any of these that is dead, in whatever view. */
+void state_awaited_writers(struct sim_node *node, replica_set awaited);
 
 /* No vote is two checkpoints ahead of what may be stable, and a restart makes none stable. */
 struct checkpoints;

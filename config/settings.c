@@ -52,6 +52,16 @@ settings_check(const struct protocol *protocol, const char *text, struct config_
 	return result;
 }
 
+bool
+settings_has(const struct protocol_setting *setting, const char *text)
+{
+	while (text != NULL && setting->name != NULL) {
+		if (text_equal(assignment_next(&text).name, setting->name))
+			return true;
+	}
+	return false;
+}
+
 uint32_t
 settings_value(const struct protocol_setting *setting, const char *text)
 {

@@ -12,6 +12,8 @@
 /* Returns 0, or -EINVAL with one line in `error` for an unknown name or a bad value. */
 int settings_check(const struct protocol *protocol, const char *text, struct config_error *error);
 
+bool settings_has(const struct protocol_setting *setting, const char *text);
+
 /* The value that `text` gives the setting, or else its default. An unused row has 0. */
 uint32_t settings_value(const struct protocol_setting *setting, const char *text);
 

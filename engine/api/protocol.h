@@ -423,6 +423,11 @@ struct protocol {
 	const struct protocol_rule *rules;			 /* optional */
 	const struct protocol_survey *survey;			 /* optional */
 	struct protocol_setting settings[PROTOCOL_SETTINGS_MAX]; /* optional */
+	/*
+	 * Not 0: the feature version that adds this setting. From then on `oskr` gives stores its
+	 * maximum, unless told otherwise. Older data was written with its default.
+	 */
+	uint32_t settings_since[PROTOCOL_SETTINGS_MAX];
 };
 
 /* The name of any message type under this protocol, or NULL. */

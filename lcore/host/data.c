@@ -235,7 +235,27 @@ data_app_fits(const struct data *d, const struct plan *plan, char *error)
 		   d->folder, initial->version, initial->name, initial->memory_size);
 }
 
-/* A term that the manifest lacks is taken from this start. */
+enum { NUMBER_TEXT_SIZE = 16 };
+
+/* What an older manifest implies for a setting that its release did not have; else NULL. */
+static const char *
+setting_implied(const struct data *d, const struct options *options, const char *name,
+    char text[NUMBER_TEXT_SIZE])
+{
+	const struct protocol *protocol = options->mode->protocol;
+	if (protocol == NULL || manifest_text(&d->manifest, "mode") == NULL)
+		return NULL;
+	for (uint32_t i = 0; i < PROTOCOL_SETTINGS_MAX; i++) {
+		const struct protocol_setting *s = &protocol->settings[i];
+		if (protocol->settings_since[i] == 0 || strcmp(s->name, name) != 0)
+			continue;
+		(void)snprintf(text, NUMBER_TEXT_SIZE, "%u", s->initial);
+		return text;
+	}
+	return NULL;
+}
+
+/* Any other term that the manifest lacks is taken from this start. */
 static bool
 terms_compare(
     const struct data *d, const struct options *options, const struct plan *plan, char *error)
@@ -251,6 +271,8 @@ terms_compare(
 	for (uint32_t i = 0; i < count; i++) {
 		const char *name = terms[i].name;
 		const char *was = manifest_text(&d->manifest, name);
+		char implied[NUMBER_TEXT_SIZE];
+		was = was != NULL ? was : setting_implied(d, options, name, implied);
 		manifest_add(&now, name, terms[i].text, terms[i].number);
 		if (strcmp(name, "batch-count") == 0 && batch_count_grows(d, options, plan))
 			continue;

@@ -76,5 +76,8 @@ const struct protocol mysticeti_protocol = {
 		MYSTICETI_LEADERS_MAX, 2},
 	    [MYSTICETI_SET_NEARBY] = {"nearby", "1: clients use the nearest replicas; 0: all", 0, 1,
 		1},
+	    [MYSTICETI_SET_STAY] = {"stay", "1: leaders stay for three rounds at any size", 0, 1,
+		0},
 	},
+    .settings_since = {[MYSTICETI_SET_STAY] = 3},
 };

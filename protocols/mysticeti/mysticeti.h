@@ -43,7 +43,7 @@ enum {
 	MYSTICETI_TIMEOUT_READY_BEFORE = 1 << 2, /* for the round before */
 };
 
-enum mysticeti_setting { MYSTICETI_SET_LEADERS, MYSTICETI_SET_NEARBY };
+enum mysticeti_setting { MYSTICETI_SET_LEADERS, MYSTICETI_SET_NEARBY, MYSTICETI_SET_STAY };
 enum { MYSTICETI_LEADERS_MAX = 16, MYSTICETI_SMALL_MAX = 7 };
 
 struct mysticeti_fetch {
@@ -144,14 +144,16 @@ mysticeti_leaders(const struct protocol_config *config)
  *
  * A liar can leave its slot to the anchor, three rounds later. With a new leader in each round, f
  * liars can be each other's anchors in all but one round of n. Large clusters have memory for too
- * few such chances, so their leaders stay for three rounds: then most anchors are correct.
+ * few such chances, so their leaders stay for three rounds: then most anchors are correct. Small
+ * ones need that too while correct replicas are away, whose skipped slots can close the cycle.
  */
 static inline uint16_t
 mysticeti_leader(const struct protocol_config *config, uint64_t slot)
 {
 	uint32_t leaders = mysticeti_leaders(config);
 	uint32_t n = config->replicas_count;
-	uint32_t term = n > MYSTICETI_SMALL_MAX ? 3 : 1;
+	uint32_t term =
+	    n > MYSTICETI_SMALL_MAX || config->settings[MYSTICETI_SET_STAY] != 0 ? 3 : 1;
 	return (uint16_t)((slot / leaders / term + slot % leaders * (n / leaders)) % n);
 }
 

@@ -68,6 +68,11 @@ def bundles(folder: Path) -> None:
     for hosts in "abcdefghijklm", "abcdefghijklmnop":
         said = run("oskr", "init", "-m", "mysticeti", "-o", hosts, *hosts).stdout
         assert "oskr status" in said and ("can halt" in said) == (len(hosts) == 16), said
+    for number, (given, pinned) in enumerate([("", "stay=1"), ("leaders=1", "leaders=1,stay=1"),
+                                              ("stay=0", "stay=0")]):
+        run("oskr", "init", "-m", "mysticeti", "-o", f"set{number}",
+            *(["--set", given] if given else []), *"abcd").check_returncode()
+        assert f"\nset {pinned}\n" in Path(f"set{number}/clients/bundle").read_text()
     for remedy, line in [
             ("--mode is missing", "a b c"), ("give 1 to 64 hosts", "-m vr"),
             ("needs 4 hosts", "-m pbft a b c"), ("at most 1", "-m vr -f 2 a b c"),

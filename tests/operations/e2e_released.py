@@ -141,8 +141,13 @@ def rolling(folder, mode, release, old=""):
                 need(c.cli(member, *words).startswith("ERR") == lacks_features, f"{words}")
             if lacks_features:
                 need(c.run("unlock", "app").returncode == 2, "oskr unlock works too early")
+        if mode == "mysticeti":
+            done = c.run("protocol", "--set", "stay=1")
+            need(done.returncode == 2 and "run oskr upgrade" in done.stderr, f"{done}")
         c.change("upgrade")
         c.settles(1)
+        if mode == "mysticeti":
+            need("nothing to change" in c.run("protocol", "--set", "stay=1").stdout, "not set")
         need([c.cli(c.members[0], *words) for words in news] == ["OK", "OK", "2097153"], "upgrade")
         for counter in counters.values():
             counter.end()

@@ -38,7 +38,7 @@ if once
     ['e2e_ways_out', '', 'e2e', []],
     ['e2e_released', '', 'e2e', []],
     ['e2e_released', '_rolling', 'ci', ['rolling,raft,584f2e08', 'rolling,pbft,584f2e08',
-      'rights_after_upgrade']],
+      'rolling,mysticeti,584f2e08', 'rights_after_upgrade']],
     ['e2e_released', '_rolling_older', 'long', ['rolling,raft,0.3.0', 'rolling,pbft,0.3.0']],
     ['e2e_released', '_discovery', 'long', ['gains_discovery,584f2e08', 'keeps_auto,584f2e08',
       'kill_after_missed_upgrade']],

@@ -78,10 +78,14 @@ settings_draw(struct sim_config *c, struct random *r)
 	if (options_given(&c->options, OPTION_SET))
 		return;
 	for (uint32_t i = 0; i < PROTOCOL_SETTINGS_MAX && rows[i].name != NULL; i++) {
+		/* A later setting leaves the other draws of a seed as they are. */
+		struct random copy = *r;
+		struct random *own = c->protocol.protocol->settings_since[i] != 0 ? &copy : r;
 		uint32_t low =
-		    rows[i].min + min_u32(rows[i].max - rows[i].min, PICK(r, 0, 0, 1, 2));
+		    rows[i].min + min_u32(rows[i].max - rows[i].min, PICK(own, 0, 0, 1, 2));
+		uint32_t other = own == r ? low : rows[i].max;
 		size += (size_t)snprintf(text + size, sizeof(text) - size, "%s%s=%u",
-		    i > 0 ? "," : "", rows[i].name, PICK(r, low, rows[i].initial));
+		    i > 0 ? "," : "", rows[i].name, PICK(own, other, rows[i].initial));
 		check(size < sizeof(text));
 		c->options.settings = text;
 	}

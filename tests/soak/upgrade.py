@@ -6,6 +6,7 @@ from __future__ import annotations
 
 import argparse
 import signal
+import subprocess
 import sys
 import tempfile
 import time
@@ -16,6 +17,7 @@ from cluster import Cluster
 from clusters.checks import Failed
 from clusters.resp import Connection
 from fixture import Contents, contents, unpack
+import free_ports
 
 
 def compare(found: Contents, allowed: list[Contents], when: str) -> None:
@@ -30,6 +32,14 @@ def check(path: Path, top: Path, options: argparse.Namespace) -> None:
     with Cluster(options.build, top, header["mode"], header["layout"]) as cluster:
         cluster.options = header["options"]
         cluster.front_options = ["--quorum-timeout", "0"]  # --timeout bounds the replay
+        if header["mode"] == "mysticeti" and cluster.embedded:
+            # Replay under another schedule of leaders would decide another order.
+            program, *words = cluster.command(cluster.front)
+            done = subprocess.run([options.build / program, *words, "--set", "stay=1", "--listen",
+                                   f"127.0.0.1:{free_ports.take()}"], capture_output=True, text=True, check=False,
+                                  timeout=options.timeout)
+            if done.returncode != 2 or 'written with "stay 0"' not in done.stderr:
+                raise Failed(f"a setting that the release lacked is not refused: {done}")
         cluster.start()
         with Connection(cluster.port, options.timeout) as link:
             before = contents(link)

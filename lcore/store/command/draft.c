@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "config/cluster_host.h"
+#include "config/settings.h"
 #include "engine/node/plan.h"
 #include "lcore/run/process.h"
 
@@ -176,6 +177,30 @@ options_store(struct configuration *c, const struct option_list *list)
 		   : command_fail("the options' values are too long: write them shorter");
 }
 
+/* Adds the settings that the feature version brings, and refuses those that it does not. */
+static int
+settings_pin(
+    const struct configuration *c, struct option_list *list, char text[CONFIGURATION_OPTIONS_SIZE])
+{
+	const char *given = program.options.settings;
+	(void)snprintf(text, CONFIGURATION_OPTIONS_SIZE, "%s", given != NULL ? given : "");
+	for (uint32_t i = 0; i < PROTOCOL_SETTINGS_MAX; i++) {
+		const struct protocol_setting *s = &configuration_protocol(c)->settings[i];
+		uint32_t since = configuration_protocol(c)->settings_since[i];
+		size_t size = strlen(text);
+		if (since > c->features && settings_has(s, given))
+			return command_fail(
+			    "--set %s needs feature version %u: run oskr upgrade first", s->name,
+			    since);
+		if (since == 0 || since > c->features || settings_has(s, given))
+			continue;
+		(void)snprintf(text + size, CONFIGURATION_OPTIONS_SIZE - size, "%s%s=%u",
+		    size > 0 ? "," : "", s->name, s->max);
+		option_list_set(list, OPTION_SET, text);
+	}
+	return 0;
+}
+
 /* Defaults that members must share are written down, since another release may change them. */
 static int
 defaults_pin(struct configuration *c, struct option_list *list)
@@ -188,7 +213,10 @@ defaults_pin(struct configuration *c, struct option_list *list)
 	    {OPTION_BATCH, o->batch}, {OPTION_MTU, o->mtu},
 	    {OPTION_CHECKPOINT_INTERVAL, o->checkpoint_interval}};
 	char texts[RTE_DIM(pins)][COMMAND_NAME_SIZE];
+	char settings[CONFIGURATION_OPTIONS_SIZE];
 	struct option_list all = *list;
+	if (settings_pin(c, &all, settings) != 0)
+		return PROGRAM_BAD_START;
 	for (size_t i = 0; i < RTE_DIM(pins); i++) {
 		(void)snprintf(texts[i], sizeof(texts[i]), "%u", pins[i].value);
 		if (pins[i].id != OPTION_CHECKPOINT_INTERVAL || !options_mode_single(o->mode))

@@ -409,7 +409,7 @@ upgrade_plan(struct console *c)
 	}
 	c->next.features = reports[oldest].features;
 	if (c->next.features > head->features)
-		return CONSOLE_CHANGE;
+		return options_take(c) != 0 ? PROGRAM_BAD_START : CONSOLE_CHANGE;
 	if (reports[newest].features > head->features)
 		return command_fail("member %u can only run feature version %u: install the new "
 				    "release there and restart it",

@@ -4,6 +4,7 @@ mode_settings += {'mysticeti': {'full_ops': 600, 'alone': true, 'judges_time': t
     # Authors whose blocks reach some replicas later than others, or as twins.
     'staggered': ['--attack', 'slow', '-f', '2', '--seed', '70'],
     'late_twins': ['--attack', 'slow', '--attack', 'fill', '--seeds', '3'],
+    'stay': ['--set', 'stay=1', '--faults', 'swarm-lies', '--seeds', '20'],
   }}}
 protocol_mutants += {
   'accept_mysticeti': files('unit_accept_mysticeti.c'),

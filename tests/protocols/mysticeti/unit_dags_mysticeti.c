@@ -264,6 +264,50 @@ large_clusters_have_short_chains_of_anchors(void)
 	}
 }
 
+/* Liars leave their slots undecided, and those of absent replicas are skipped. */
+static bool
+anchors_reach_a_commit(
+    const struct protocol_config *config, replica_set liars, replica_set away, uint64_t slot)
+{
+	uint32_t leaders = mysticeti_leaders(config);
+	for (uint64_t end = slot + 9ULL * config->replicas_count * leaders; slot < end;) {
+		uint16_t leader = mysticeti_leader(config, slot);
+		if (!set_has(liars | away, leader) && slot % leaders == 0)
+			return true;
+		slot = set_has(away, leader) ? slot + 1 : (slot / leaders + 3) * leaders;
+	}
+	return false;
+}
+
+static uint32_t
+anchor_cycles_count(uint16_t n, uint32_t leaders, uint32_t stay)
+{
+	const struct protocol_config config = {.replicas_count = n,
+	    .settings = {[MYSTICETI_SET_LEADERS] = leaders, [MYSTICETI_SET_STAY] = stay}};
+	uint32_t faults = (n - 1U) / 3;
+	uint32_t count = 0;
+	for (uint32_t sets = 0; sets < 1U << 2 * n; sets++) {
+		replica_set liars = sets >> n;
+		replica_set away = sets & ((1U << n) - 1);
+		if ((liars & away) != 0 || set_count(liars) > faults ||
+		    set_count(away) > n - quorum_size(n, faults))
+			continue;
+		for (uint64_t slot = 0; slot < 3ULL * n * leaders; slot++)
+			count += !anchors_reach_a_commit(&config, liars, away, slot);
+	}
+	return count;
+}
+
+static void
+leaders_that_stay_leave_no_cycle_of_anchors(void)
+{
+	CU_ASSERT(anchor_cycles_count(7, 2, 0) > 0);
+	for (uint16_t n = 4; n <= (uint16_t)MYSTICETI_SMALL_MAX + 1; n++) {
+		for (uint32_t leaders = 1; leaders < n; leaders++)
+			CU_ASSERT_EQUAL(anchor_cycles_count(n, leaders, 1), 0);
+	}
+}
+
 static void
 blocks_far_ahead_give_way(void)
 {
@@ -587,6 +631,7 @@ static const struct unit_story stories[] = {
     {"a new backer is asked soon", a_new_backer_is_asked_soon},
     {"retries reach every backer", retries_reach_every_backer},
     {"large clusters have short chains of anchors", large_clusters_have_short_chains_of_anchors},
+    {"leaders that stay leave no cycle of anchors", leaders_that_stay_leave_no_cycle_of_anchors},
     {"blocks far ahead give way", blocks_far_ahead_give_way},
     {"rounds without a commit are bounded", rounds_without_a_commit_are_bounded},
     {"the last rounds outwait a slow leader", the_last_rounds_outwait_a_slow_leader},

@@ -178,6 +178,12 @@ static const struct scenario nearby = {
     .expect = near_then_idle,
 };
 
+static const char *
+waits_stayed_short(struct sim *sim)
+{
+	return figure_sum(sim, "timeouts") == 0 ? NULL : "a wait grows to a whole timeout";
+}
+
 static const struct scenario square = {
     .id = "Y07",
     .story = "two links are broken: each replica hears a quorum, but not every leader",
@@ -192,6 +198,7 @@ static const struct scenario square = {
 	    {.from = R(2), .to = R(3), .act = SCENARIO_DROP, .lasting = true},
 	    {.from = R(3), .to = R(2), .act = SCENARIO_DROP, .lasting = true},
 	},
+    .expect = waits_stayed_short,
 };
 
 static void

@@ -10,6 +10,7 @@
 #include "engine/kv/kv_op.h"
 #include "invariants.h"
 #include "promise.h"
+#include "protocols/common/numbers.h"
 #include "protocols/common/requests.h"
 #include "sim.h"
 #include "witness.h"
@@ -245,6 +246,22 @@ time_judge(const struct oracle *o, const struct executor_batch *batch)
 	return time->us;
 }
 
+/* If correct clocks are far apart, a proposer uses a peer's, which it reads late: cft/clocks.h. */
+static uint64_t
+reading_error_us(const struct sim *sim)
+{
+	enum { AGREE_US = 750000, STALE_US = 250000 };
+	uint64_t least_us = UINT64_MAX;
+	uint64_t most_us = 0;
+	for (uint16_t i = 0; i < sim->nodes_count; i++) {
+		if (sim->nodes[i].client != NULL)
+			continue;
+		least_us = min_u64(least_us, node_wall_us(&sim->nodes[i]));
+		most_us = max_u64(most_us, node_wall_us(&sim->nodes[i]));
+	}
+	return !sim->plan.protocol.byzantine && most_us - least_us > AGREE_US ? STALE_US : 0;
+}
+
 /*
  * Where nobody lies, an operation is executed at no time before it was asked for; a leader that
  * lies can say one that is longer ago by what a batch may be on its way.
@@ -264,7 +281,8 @@ time_fits(const struct oracle *o, const struct oracle_slot *s, uint64_t time_us)
 		late_us += BATCH_TIME_AHEAD_US +
 			   REQUESTS_LATE_TIMEOUTS * (config->view_timeout_ns << BACKOFF_MAX) / 1000;
 	const struct asked *a = &s->list[s->executed - 1];
-	if (time_us + late_us < SIM_EPOCH_US + a->kv.op.invoke_ns / 1000)
+	uint64_t asked_us = SIM_EPOCH_US + a->kv.op.invoke_ns / 1000;
+	if (time_us + late_us < asked_us && time_us + late_us + reading_error_us(o->sim) < asked_us)
 		sim_fail(o->sim, "time: slot %u's operation %u is executed before it was asked for",
 		    a->kv.op.client, s->executed);
 }

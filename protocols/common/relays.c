@@ -53,6 +53,20 @@ broadcast_admit(struct requests *q, uint32_t size)
 }
 
 /*
+ * A request was served once it went to all, so the others probably need that, too. A replica that
+ * learns no commits sees it only by the client's next request, which a faulty client could feign.
+ */
+static bool
+spreading_helps(const struct requests *q)
+{
+	uint64_t recent_ns =
+	    q->me->now_ns - min_u64(q->me->now_ns, 2 * q->me->config.view_timeout_ns);
+	return q->spread_ns > recent_ns &&
+	       (q->head_ns > q->spread_ns ||
+		   (!q->me->config.byzantine && q->superseded_ns > recent_ns));
+}
+
+/*
  * The first relay may be lost, or have gone to a former leader. The pause keeps a request from
  * bouncing between two replicas that take each other for the leader.
  *
@@ -61,6 +75,7 @@ broadcast_admit(struct requests *q, uint32_t size)
  *
  * Where there is no leader to remind, the retry of any overdue request goes to all. That depends on
  * no state of the protocol, since this replica may be lagging, or the cluster busy with others.
+ * While spreading helps, it does so in any case, or clients would be served one per timeout.
  */
 void
 relay_retry(struct requests *q, const struct message *m, replica_set orderer, struct outbox *out)
@@ -71,12 +86,14 @@ relay_retry(struct requests *q, const struct message *m, replica_set orderer, st
 	uint64_t now_ns = q->me->now_ns;
 	uint64_t timeout_ns = q->me->config.view_timeout_ns;
 	bool fragile = kept->proof == PROOF_VECTOR && kept->seq == m->header->seq;
+	bool overdue = member_others(q->me) != 0 && kept->seq == m->header->seq &&
+		       now_ns - c->arrived_ns > 2 * timeout_ns;
+	bool spreads = overdue && spreading_helps(q) && pool_is_free(&q->pool, cell) &&
+		       !set_has(orderer, q->me->config.self);
 	q->repeated = true;
-	if (!q->reminds || orderer == 0) {
-		if (q->me->config.byzantine && member_others(q->me) != 0 &&
-		    kept->seq == m->header->seq && now_ns - c->arrived_ns > 2 * timeout_ns &&
-		    now_ns - c->relayed_ns >= timeout_ns / 2 &&
-		    broadcast_admit(q, m->header->size)) {
+	if (spreads || !q->reminds || orderer == 0) {
+		if (overdue && now_ns - c->relayed_ns >= timeout_ns / 2 &&
+		    (spreads || (q->me->config.byzantine && broadcast_admit(q, m->header->size)))) {
 			c->relayed_ns = now_ns;
 			message_relay(m, member_others(q->me), out);
 		}
@@ -140,8 +157,7 @@ relay_last_resort(struct requests *q, const struct message *m, struct outbox *ou
 	const struct client_state *c = requests_client(q, h->sender);
 	bool vector = h->proof == PROOF_VECTOR;
 	struct relay_wait *w = &q->waits[c - q->clients][vector];
-	if (!config->byzantine || member_others(q->me) == 0 || h->seq < w->timestamp ||
-	    !RULE(BFT_UNREMINDED))
+	if (member_others(q->me) == 0 || h->seq < w->timestamp || !RULE(BFT_UNREMINDED))
 		return false;
 	if (h->seq > w->timestamp)
 		*w = (struct relay_wait){.timestamp = h->seq};
@@ -154,7 +170,7 @@ relay_last_resort(struct requests *q, const struct message *m, struct outbox *ou
 	w->turns++;
 	if (vector)
 		memcpy(w->mac, mac_sampled(q, w, m), MAC_SIZE);
-	if (w->differs)
+	if (w->differs && config->byzantine)
 		replies_must_sign(q, h->sender, h->seq, out);
 	message_relay(m, member_others(q->me), out);
 	return true;

@@ -17,7 +17,7 @@ void relay_overflow(
 
 /*
  * Those are quick, but depend on the pool, the orderer and shared budgets, which faulty nodes can
- * influence. Beside liars, liveness rests on this rule instead: a request that is retried for 2n to
+ * influence. Liveness rests on this rule instead: a request that is retried for 2n to
  * 64n timeouts goes to all replicas, whatever became of it here. Each client has its own timers,
  * one per kind of proof, since peers may accept only one kind.
  *

@@ -185,8 +185,11 @@ static void
 request_keep(struct requests *q, const struct message *m, replica_set orderer, struct outbox *out)
 {
 	struct client_state *c = requests_client(q, m->header->sender);
-	if (c->cell != 0 && q->pool.cells[c->cell - 1].ordered)
-		pending_drop(q, c);
+	if (c->cell != 0) {
+		q->superseded_ns = q->me->now_ns;
+		if (q->pool.cells[c->cell - 1].ordered)
+			pending_drop(q, c);
+	}
 	if (q->pool.count == 0)
 		q->head_ns = q->me->now_ns;
 	uint32_t cell = c->cell != 0 ? pool_replace(&q->pool, c->cell - 1, m) : cell_take(q, c, m);
@@ -265,12 +268,20 @@ supersedes(const struct message_header *h, const struct message_header *pending)
 	return h->proof == PROOF_SIGNATURE && pending->proof != PROOF_SIGNATURE;
 }
 
+/* Only the clients of Byzantine modes mark their retries. */
+static bool
+retry_goes_to_all(struct requests *q, const struct message *m, struct outbox *out)
+{
+	return !q->me->config.byzantine && relay_last_resort(q, m, out);
+}
+
 void
 requests_take(struct requests *q, const struct message *m, replica_set orderer, struct outbox *out)
 {
 	const struct message_header *h = m->header;
 	struct client_state *c = requests_client(q, h->sender);
-	if (__builtin_expect((h->view & BFT_WHOLE) != 0, 0) && relay_last_resort(q, m, out)) {
+	if (__builtin_expect((h->view & BFT_WHOLE) != 0, 0) && q->me->config.byzantine &&
+	    relay_last_resort(q, m, out)) {
 		/* The others may want a signature, for a complaint that never came here. */
 		c->may_sign = true;
 		/* Those who complained of the client may have told this replica alone. */
@@ -293,12 +304,14 @@ requests_take(struct requests *q, const struct message *m, replica_set orderer, 
 		return;
 	/* Read the reply cache before arming a timer for a request that comes again. */
 	if (h->seq == c->executed) {
-		replies_recall(h->sender, h->seq, out);
+		if (!retry_goes_to_all(q, m, out))
+			replies_recall(h->sender, h->seq, out);
 		return;
 	}
 	const struct message_header *pending = requests_pending(q, h->sender);
 	if (pending != NULL && !supersedes(h, pending)) {
-		relay_retry(q, m, orderer, out);
+		if (!retry_goes_to_all(q, m, out))
+			relay_retry(q, m, orderer, out);
 		/* Nor did a full queue, or a state on its way, let the cache be asked for good. */
 		if (pending->seq == h->seq && q->pool.cells[c->cell - 1].doubtful)
 			replies_recall(h->sender, h->seq, out);

@@ -174,7 +174,8 @@ on_tick(struct raft *r, struct outbox *out)
 	requests_look_again(&r->requests);
 	/* Not on every tick: copies of a large request would crowd out the replies to the leader.
 	 */
-	if (r->tick % RAFT_TICKS_PER_TIMEOUT == 0)
+	if (r->tick % RAFT_TICKS_PER_TIMEOUT == 0 &&
+	    (r->role == RAFT_LEADER || !requests_spread(&r->requests, out)))
 		requests_remind(&r->requests, raft_leader_bit(r), out);
 	vitals_disk_probe(&r->vitals, r->log.last + r->me.view, out);
 	if (r->me.now_ns - r->heard_ns >= r->me.config.view_timeout_ns / 2)

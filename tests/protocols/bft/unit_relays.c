@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A client reaches only one backup, whose first relay is useless. */
+/* Clients reach only one backup, whose first relays are useless. */
+#include "protocols/common/numbers.h"
 #include "tests/protocols/hotstuff/hotstuff_forms.h"
 
 #define TIMEOUT_NS (4 * MS)
@@ -83,7 +84,80 @@ damaged_in_an_idle_cluster(void)
 	tell(true, false);
 }
 
+/* ---- A crowd ---------------------------------------------------------------------- */
+
+static uint64_t healed_ns;
+static uint64_t looked_ns;
+
+static bool
+waits_judge(struct sim *sim)
+{
+	if (sim->now_ns - looked_ns < TIMEOUT_NS / 4)
+		return false;
+	looked_ns = sim->now_ns;
+	for (uint32_t i = 0; i < sim->options.clients; i++) {
+		const struct oracle_slot *slot = &sim->oracle.slots[i];
+		const struct asked *last = slot->count > 0 ? &slot->list[slot->count - 1] : NULL;
+		if (last != NULL && !last->answered &&
+		    sim->now_ns > max_u64(last->kv.op.invoke_ns, healed_ns) + 10 * TIMEOUT_NS)
+			sim_fail(sim, "service: client %u waits for ten timeouts", i);
+	}
+	return false;
+}
+
+/* The clients reach only replica 1. The links between `cut` and it are down until `end_ns`. */
+static void
+crowd_tell(const char *mode, uint16_t n, uint32_t clients, replica_set cut, uint64_t end_ns)
+{
+	const struct fault faults[] = {
+	    {.kind = FAULT_ONE_WAY,
+		.end_ns = HORIZON_NS,
+		.from = R(n) | R(n + 1),
+		.to = set_below(n + 3U) & ~R(1)},
+	    {.kind = FAULT_ONE_WAY, .end_ns = end_ns, .from = R(1), .to = cut},
+	    {.kind = FAULT_ONE_WAY, .end_ns = end_ns, .from = cut == R(0) ? cut : 0, .to = R(1)},
+	};
+	const struct scenario s = {.mode = mode,
+	    .clients = clients,
+	    .batch = 64,
+	    .operations = 2 * clients,
+	    .retry_ns = TIMEOUT_NS / 5,
+	    .horizon_ns = HORIZON_NS,
+	    .views_max = 150,
+	    .settings = {.checkpoint_interval = 256, .view_timeout_ns = TIMEOUT_NS},
+	    .planned = faults,
+	    .planned_count = sizeof(faults) / sizeof(faults[0]),
+	    .rules = {{.when = waits_judge, .optional = true}}};
+	struct sim_report report;
+	leaders_stay = false;
+	healed_ns = end_ns < HORIZON_NS ? end_ns : 0;
+	looked_ns = 0;
+	scenario_run(&s, 1, getenv("OSKR_SCENARIO") != NULL ? stdout : NULL, &report);
+	CU_ASSERT_FALSE(report.failed);
+	if (report.failed)
+		printf("\n    %s: %s\n", mode, report.violation);
+}
+
+static void
+a_crowd_behind_a_backup_that_misses_the_leader(void)
+{
+	static const char *const trios[] = {
+	    "vr", "raft", "nopaxos", "specpaxos", "fastpaxos", "minbft-simulated"};
+	for (size_t i = 0; i < sizeof(trios) / sizeof(trios[0]); i++)
+		crowd_tell(trios[i], 3, 256, R(0), HORIZON_NS);
+	crowd_tell("pbft", 4, 256, R(0), HORIZON_NS);
+	crowd_tell("zyzzyva", 4, 256, R(0), HORIZON_NS);
+}
+
+static void
+a_crowd_behind_a_backup_that_has_left_the_view(void)
+{
+	crowd_tell("pbft", 4, 2048, R(0) | R(2) | R(3), 3 * TIMEOUT_NS);
+}
+
 static const struct unit_story stories[] = {
+    STORY(a_crowd_behind_a_backup_that_misses_the_leader),
+    STORY(a_crowd_behind_a_backup_that_has_left_the_view),
     STORY(lost_under_load),
     STORY(damaged_under_load),
     STORY(damaged_in_an_idle_cluster),

@@ -6,6 +6,7 @@ enum {
 	LATENCIES_PER_TIMEOUT = 4, /* measured commit latencies that a timeout may grow by */
 	JITTER_PART = 2,	   /* of the timeout: the range of its random part */
 	STALL_PART = 4,		   /* of the timeout: the most that an own stall counts for */
+	LATE_PART = 4,		   /* of the timeout: pre-votes that take longer are late */
 	PRE_VOTE_TIMEOUTS = 16,	   /* the longest that a pre-vote counts */
 };
 
@@ -117,6 +118,10 @@ raft_election_deadline(const struct raft *r)
 void
 raft_on_election_timeout(struct raft *r, struct outbox *out)
 {
+	if (r->role == RAFT_PRE_CANDIDATE && r->hesitates && !r->apply.moving) {
+		campaign(r, RAFT_CANDIDATE, out);
+		return;
+	}
 	/* It keeps its pre-votes, which may come further apart than this. Ticks ask again. */
 	if (r->role == RAFT_PRE_CANDIDATE) {
 		raft_election_timer_reset(r);
@@ -191,8 +196,27 @@ campaign(struct raft *r, enum raft_role role, struct outbox *out)
 	}
 	r->role = role;
 	r->supporters = raft_self(r);
+	r->campaign_ns = r->me.now_ns;
+	r->hesitates = false;
 	raft_election_timer_reset(r);
 	votes_request(r, out);
+}
+
+/*
+ * Pre-votes that were held up may reach all rivals at once, which undoes their random timeouts. So
+ * in a term without a leader, a replica that wins them late first waits for a new random time.
+ */
+static void
+pre_vote_won(struct raft *r, struct outbox *out)
+{
+	bool late = r->me.now_ns - r->campaign_ns > r->me.config.view_timeout_ns / LATE_PART;
+	if (!late || r->leader != RAFT_NOBODY) {
+		campaign(r, RAFT_CANDIDATE, out);
+	} else if (!r->hesitates) {
+		r->hesitates = true;
+		raft_election_timer_reset(r);
+		r->heard_ns -= min_u64(r->heard_ns, r->timeout_ns);
+	}
 }
 
 /* The echo tells this candidacy from one in the same term before a loss of memory. */
@@ -209,7 +233,7 @@ raft_on_vote(struct raft *r, const struct message_header *h, struct outbox *out)
 	if (r->apply.moving)
 		raft_snapshot_cancel(r, out); /* a leader needs a state, and no leader offers one */
 	else if (role == RAFT_PRE_CANDIDATE)
-		campaign(r, RAFT_CANDIDATE, out);
+		pre_vote_won(r, out);
 	else
 		raft_become_leader(r, out);
 }

@@ -70,6 +70,8 @@ struct raft {
 	uint64_t heard_ns;
 	uint64_t timeout_ns;
 	uint64_t jitter_ns;
+	uint64_t campaign_ns;	/* when it last became a candidate or pre-candidate */
+	bool hesitates;		/* it has won the pre-vote, and campaigns when the timer ends */
 	replica_set supporters; /* mask of voters; at a leader, of those heard since `heard_ns` */
 	struct backoff backoff;
 	uint64_t tick;

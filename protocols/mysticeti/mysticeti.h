@@ -101,7 +101,7 @@ enum mysticeti_mutant {
 	MYSTICETI_QUOTAS_LOCAL,	    /* no batch is accepted beyond the own allowance */
 	MYSTICETI_SIBLINGS_UNCALLED, /* an instance waits behind its fillers for ever */
 	MYSTICETI_ABSTAINS_ALONE,    /* in all stages, the own timer suffices to give up a leader */
-	MYSTICETI_TIMEOUTS_FORGOTTEN, /* after a restart, it is not ready for its last rounds */
+	MYSTICETI_TIMEOUTS_FORGOTTEN, /* readiness is not journaled */
 };
 
 extern const struct machine mysticeti_replica;

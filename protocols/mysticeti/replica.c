@@ -119,7 +119,7 @@ tick(struct mysticeti *r, struct outbox *out)
 	ROW(MYSTICETI_VOTE, "VOTE", FROM_PEER, sizeof(struct mysticeti_vote), true, \
 	    mysticeti_on_vote(r, m, out), mysticeti_replay_vote(r, m)) \
 	ROW(MYSTICETI_TIMEOUT, "TIMEOUT", FROM_PEER, 0, true, \
-	    mysticeti_on_timeout(r, h), IGNORED) \
+	    mysticeti_on_timeout(r, h), mysticeti_replay_timeout(r, h)) \
 	ROW(MYSTICETI_SYNCED, "SYNCED", FROM_SELF, 0, true, \
 	    mysticeti_on_synced(r, h), IGNORED) \
 	ROW(MYSTICETI_RECEIPT, "RECEIPT", FROM_NOBODY, 0, false, IGNORED, IGNORED)
@@ -168,7 +168,6 @@ step(void *self, const struct event *event, struct outbox *out)
 	if (!r->begun && (event->type == EVENT_MESSAGE || event->type == EVENT_TIMEOUT)) {
 		r->begun = true;
 		r->own.outdated = true;
-		r->restart.round = r->own.round;
 		r->restart.nonce = (r->me.now_ns ^ r->me.config.nonce) | 1;
 		/* A STATUS ends a VOTE whose block was lost, which must not apply to a later copy.
 		 */

@@ -102,6 +102,11 @@ struct mysticeti {
 	struct peer *peers;
 	struct fetcher fetcher;
 	struct timeouts timeouts;
+	struct {
+		uint64_t rounds[2]; /* the last even and odd one for which this replica was ready */
+		uint64_t awaited;   /* their record: see outbox_awaited() */
+		bool unkept;
+	} readiness;
 	bool begun;	 /* replay is over */
 	bool may_accept; /* a pending block may have become acceptable */
 	bool may_commit; /* the rule has not seen the present DAG and cursor */
@@ -165,7 +170,6 @@ struct mysticeti {
 		bool recovering;
 		uint64_t nonce;
 		uint64_t floor;	  /* no former life has signed a later round; 0: not known yet */
-		uint64_t round;	  /* own.round, after replay */
 		uint64_t stable;  /* as the journal has it */
 		uint64_t unsaved; /* a fetched state that is not on disk yet; 0: none */
 		bool due;	  /* what is sent next must wait for the journal */
@@ -257,6 +261,8 @@ void mysticeti_timeouts_plan(struct mysticeti *r);
 /* Must the block after this round, which is timeouts.round, wait for a leader or its votes? */
 bool mysticeti_timeouts_hold(const struct mysticeti *r, uint64_t round);
 void mysticeti_timeouts_on_timer(struct mysticeti *r, struct outbox *out);
+void mysticeti_timeouts_keep(const struct mysticeti *r, struct outbox *out);
+void mysticeti_replay_timeout(struct mysticeti *r, const struct message_header *h);
 void mysticeti_timeouts_repeat(struct mysticeti *r);
 void mysticeti_on_timeout(struct mysticeti *r, const struct message_header *h);
 

@@ -5,7 +5,7 @@
  *
  * The journal has those BLOCKs, and STATUS records. A BLOCK is accepted and claimed, unless a VOTE
  * just before it says otherwise. An own block leaves when it is on disk, and with it all its
- * history. Replay decides the commits again.
+ * history. Replay decides the commits again. A TIMEOUT has the two rounds of `readiness`.
  */
 #include "protocols/mysticeti/replica.h"
 
@@ -122,6 +122,7 @@ mysticeti_restate(const void *self, uint64_t part, struct outbox *out)
 	const struct dag *d = &r->dag;
 	if (part == 0) {
 		stand_keep(r, true, out);
+		mysticeti_timeouts_keep(r, out);
 		checkpoints_restate(&r->checkpoints, out);
 		return true;
 	}

@@ -11,6 +11,8 @@
  *     q have said so, or f + 1 are ready                        it is ready
  *     q are ready                                               it may abstain
  *     f + 1 are ready                                           it stops waiting for votes
+ *
+ * A peer may abstain on this replica's readiness, so that is journaled before it is told.
  */
 #include "protocols/mysticeti/replica.h"
 
@@ -74,14 +76,26 @@ flags_of(const struct mysticeti *r)
 }
 
 static void
-readiness_judge(struct mysticeti *r, uint64_t flags_before)
+readiness_judge(struct mysticeti *r)
 {
 	struct timeouts *t = &r->timeouts;
-	if (quorum_count(t->expired) >= r->me.quorum ||
-	    quorum_count(t->ready) > r->me.config.faults)
-		t->ready |= replica_bit(r->me.config.self);
-	t->untold |= flags_of(r) != flags_before;
 	r->own.outdated = true;
+	if (set_has(t->ready, r->me.config.self) ||
+	    (quorum_count(t->expired) < r->me.quorum &&
+		quorum_count(t->ready) <= r->me.config.faults))
+		return;
+	t->ready |= replica_bit(r->me.config.self);
+	r->readiness.rounds[t->round % 2] = t->round;
+	r->readiness.unkept = r->me.config.durable;
+	t->untold = true;
+}
+
+static replica_set
+own_readiness(const struct mysticeti *r, uint64_t round)
+{
+	return round != 0 && r->readiness.rounds[round % 2] == round
+		   ? replica_bit(r->me.config.self)
+		   : 0;
 }
 
 /* Two rounds suffice: whoever waits for an earlier one is overtaken by a quorum. */
@@ -93,7 +107,9 @@ mysticeti_timeouts_plan(struct mysticeti *r)
 	if (round > t->round) {
 		*t = (struct timeouts){.round = round,
 		    .since_ns = r->me.now_ns,
-		    .ready_before = round == t->round + 1 ? t->ready : 0,
+		    .ready = own_readiness(r, round),
+		    .ready_before =
+			(round == t->round + 1 ? t->ready : 0) | own_readiness(r, round - 1),
 		    .untold = t->untold};
 	}
 	t->expiry_ns = needs_agreement(r, t->round) && !t->is_over
@@ -101,38 +117,59 @@ mysticeti_timeouts_plan(struct mysticeti *r)
 			   : 0;
 }
 
-/* A restart forgets for which rounds this replica was ready, and a peer may have relied on it. */
-static void
-wait_end(struct mysticeti *r)
+void
+mysticeti_timeouts_keep(const struct mysticeti *r, struct outbox *out)
 {
-	struct timeouts *t = &r->timeouts;
-	replica_set self = replica_bit(r->me.config.self);
-	uint64_t flags = flags_of(r);
-	uint64_t forgotten = RULE(MYSTICETI_TIMEOUTS_FORGOTTEN) ? r->restart.round : 0;
-	t->is_over = true;
-	t->expired |= lacks_leader(r, t->round) ? self : 0;
-	t->ready |= t->round <= forgotten ? self : 0;
-	t->ready_before |= t->round - 1 <= forgotten ? self : 0;
-	readiness_judge(r, flags);
+	const struct word word = {
+	    MYSTICETI_TIMEOUT, r->readiness.rounds[0], r->readiness.rounds[1], NULL};
+	if ((word.view != 0 || word.seq != 0) && RULE(MYSTICETI_TIMEOUTS_FORGOTTEN))
+		member_keep(&r->me, &word, &(struct kept){0}, out);
+}
+
+void
+mysticeti_replay_timeout(struct mysticeti *r, const struct message_header *h)
+{
+	r->readiness.rounds[0] = h->view;
+	r->readiness.rounds[1] = h->seq;
+}
+
+/* Only the first TIMEOUT waits for the record, or repeats would pile up behind a slow disk. */
+static void
+timeout_send(struct mysticeti *r, struct outbox *out)
+{
+	bool first = r->readiness.unkept;
+	if (first) {
+		mysticeti_timeouts_keep(r, out);
+		r->readiness.awaited = outbox_awaited(out);
+		r->readiness.unkept = false;
+	}
+	bool synced =
+	    out->progress == NULL || out->progress(out->keeper).durable >= r->readiness.awaited;
+	const struct draft draft = {.type = MYSTICETI_TIMEOUT,
+	    .flags = first ? 0 : SEND_FREE,
+	    .view = r->timeouts.round,
+	    .seq = flags_of(r)};
+	if ((first || synced) && draft.seq != 0 && r->dag.n > 1)
+		member_send(&r->me, member_others(&r->me), &draft, out);
 }
 
 void
 mysticeti_timeouts_on_timer(struct mysticeti *r, struct outbox *out)
 {
 	struct timeouts *t = &r->timeouts;
-	if (t->expiry_ns != 0 && t->expiry_ns <= r->me.now_ns)
-		wait_end(r);
-	const struct draft draft = {
-	    .type = MYSTICETI_TIMEOUT, .flags = SEND_FREE, .view = t->round, .seq = flags_of(r)};
-	if (t->untold && draft.seq != 0 && r->dag.n > 1)
-		member_send(&r->me, member_others(&r->me), &draft, out);
+	if (t->expiry_ns != 0 && t->expiry_ns <= r->me.now_ns) {
+		t->is_over = true;
+		t->expired |= lacks_leader(r, t->round) ? replica_bit(r->me.config.self) : 0;
+		readiness_judge(r);
+	}
+	timeout_send(r, out);
 	t->untold = false;
 }
 
 void
 mysticeti_timeouts_repeat(struct mysticeti *r)
 {
-	r->timeouts.untold = flags_of(r) != 0;
+	r->timeouts.untold |= flags_of(r) != 0;
 }
 
 /* What it says stays true, so a replay is harmless. Senders repeat what has come too early. */
@@ -143,7 +180,6 @@ mysticeti_on_timeout(struct mysticeti *r, const struct message_header *h)
 	replica_set sender = replica_bit(h->sender);
 	replica_set ready = (h->seq & MYSTICETI_TIMEOUT_READY) != 0 ? sender : 0;
 	replica_set ready_before = (h->seq & MYSTICETI_TIMEOUT_READY_BEFORE) != 0 ? sender : 0;
-	uint64_t flags = flags_of(r);
 	if (h->view == t->round) {
 		t->expired |= (h->seq & MYSTICETI_TIMEOUT_EXPIRED) != 0 ? sender : 0;
 		t->ready |= ready;
@@ -153,5 +189,5 @@ mysticeti_on_timeout(struct mysticeti *r, const struct message_header *h)
 	} else if (h->view == t->round - 1) {
 		t->ready_before |= ready;
 	}
-	readiness_judge(r, flags);
+	readiness_judge(r);
 }

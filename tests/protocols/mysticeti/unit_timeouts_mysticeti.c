@@ -165,32 +165,64 @@ a_twin_ends_the_wait_for_votes(void)
 	CU_ASSERT_EQUAL(r->own.round, LED_BY_B + 2);
 }
 
-/* It has signed round LED_BY_B + 1, and restarts with or without a quorum of that. */
+/* Without the blocks, which this rig's journal has no room for. */
+static void
+readiness_replay(void)
+{
+	uint32_t count = 0;
+	for (uint32_t i = 0; i < journal.awaited; i++) {
+		if (journal.records[i].header.type == MYSTICETI_TIMEOUT)
+			journal.records[count++] = journal.records[i];
+	}
+	journal.awaited = count;
+	start((struct rig){.way = EVENT_REMEMBERED, .sent = sent});
+	told = (struct message_header){0};
+	journal_replay();
+}
+
+/* It restarts in round LED_BY_B + 1, with or without a quorum of that. */
 static bool
-readiness_outlasts_a_restart(void)
+tells_after_a_restart(bool was_ready, bool restated, uint64_t quorum)
+{
+	rounds_waste(LED_BY_B);
+	abstentions_give(LED_BY_B, "bcdfg", "abcdefg");
+	r->me.config.durable = true;
+	out.keep = record_keep;
+	out.keeps_ready = RECORDS_MAX;
+	journal.count = journal.awaited = 0;
+	timeouts_give(was_ready ? "cfg" : "fg", LED_BY_B, READY);
+	timers_run();
+	if (restated) {
+		journal.count = journal.awaited = 0;
+		CU_ASSERT(mysticeti_replica.restate(r, 0, &out));
+	}
+	readiness_replay();
+	round_give(1, "a b c d e f g");
+	for (uint64_t round = 2; round <= LED_BY_B; round++)
+		abstentions_give(round, "abcdefg", "abcdefg");
+	empty_give(LED_BY_B + 1, quorum ? "abcd" : "a", "abcdefg", -1);
+	abstentions_give(LED_BY_B + 1, "f", "abcdefg");
+	rig.way = EVENT_MESSAGE;
+	time_pass(4ULL * TIMEOUT_NS);
+	out.keep = NULL;
+	return told.view == LED_BY_B + quorum && told.seq == (quorum ? READY_BEFORE : READY);
+}
+
+static bool
+readiness_is_restored(void)
 {
 	bool right = true;
-	for (uint64_t quorum = 0; quorum < 2; quorum++) {
-		start((struct rig){.way = EVENT_REMEMBERED, .sent = sent});
-		told = (struct message_header){0};
-		round_give(1, "a b c d e f g");
-		for (uint64_t round = 2; round <= LED_BY_B; round++)
-			abstentions_give(round, "abcdefg", "abcdefg");
-		empty_give(LED_BY_B + 1, quorum ? "abcd" : "a", "abcdefg", -1);
-		abstentions_give(LED_BY_B + 1, "f", "abcdefg");
-		rig.way = EVENT_MESSAGE;
-		time_leap(TIMEOUT_NS / 2);
-		CU_ASSERT_EQUAL(told.seq, 0);
-		time_leap(4ULL * TIMEOUT_NS);
-		right &= told.view == LED_BY_B + quorum && told.seq == (READY | READY_BEFORE);
-	}
+	for (uint32_t i = 0; i < 4; i++)
+		right &= tells_after_a_restart(true, i % 2, i / 2);
 	return right;
 }
 
+/* If a restart alone made it ready, f liars could use that to end the wait for votes. */
 static void
-a_restarted_replica_is_ready_for_its_last_rounds(void)
+readiness_outlasts_a_restart(void)
 {
-	mutant_fails(readiness_outlasts_a_restart, MYSTICETI_TIMEOUTS_FORGOTTEN);
+	mutant_fails(readiness_is_restored, MYSTICETI_TIMEOUTS_FORGOTTEN);
+	CU_ASSERT(!tells_after_a_restart(false, false, 0) && told.seq == 0);
 }
 
 /* The peers give up a leader that is not among `authors`, which begin with a. */
@@ -247,6 +279,30 @@ an_outage_beside_liars_leaves_no_long_wait(void)
 	mutant_fails(outages_are_forgotten, MYSTICETI_ABSTAINS_ALONE);
 }
 
+/* While e is away, f votes and g does not. Neither cites q votes, so a certificate is missing. */
+static void
+a_returning_replica_completes_the_certificates(void)
+{
+	uint64_t last = 1;
+	start((struct rig){.way = EVENT_MESSAGE});
+	round_give(1, "b c d f g");
+	for (; rig.now_ns < outage_ns && last < 50; rig.now_ns += rig.now_ns / 16 + TIMEOUT_NS) {
+		round_follow(last, "abcdfg");
+		if (r->own.round <= last)
+			continue;
+		uint32_t leader = (uint32_t)(last++ % N);
+		empty_give(last, "bcd", "abcdfg", -1);
+		empty_give(last, "f", "abcdfg", leader == 0 ? 1 : 0);
+		empty_give(last, "g", "abcdfg", leader == 4 || leader == 6 ? 0 : (int)leader);
+	}
+	CU_ASSERT(last == 50 && committed_round(r) + 30 < last);
+	empty_give(1, "e", "", -1);
+	for (uint64_t round = 2; round <= last; round++)
+		empty_give(round, "e", "abcdfg", -1);
+	timers_run();
+	CU_ASSERT(committed_round(r) + 2ULL * N > last);
+}
+
 /*
  * The network keeps each leader from a quorum, which gives it up. Afterwards the votes are split
  * for as many rounds as two liars can lead, in which nobody waits.
@@ -285,9 +341,10 @@ static const struct unit_story stories[] = {
     {"a vote ends the wait for votes", a_vote_ends_the_wait_for_votes},
     {"a correct peer ends the wait for votes", a_correct_peer_ends_the_wait_for_votes},
     {"a twin ends the wait for votes", a_twin_ends_the_wait_for_votes},
-    {"a restarted replica is ready for its last rounds",
-	a_restarted_replica_is_ready_for_its_last_rounds},
+    {"readiness outlasts a restart", readiness_outlasts_a_restart},
     {"an outage beside liars leaves no long wait", an_outage_beside_liars_leaves_no_long_wait},
+    {"a returning replica completes the certificates",
+	a_returning_replica_completes_the_certificates},
     {"rounds outlast an outage", rounds_outlast_an_outage},
 };
 

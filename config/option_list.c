@@ -66,8 +66,7 @@ option_word_holds(const struct option_word *word, const struct options *options)
 		       (mode->alias != NULL && strcmp(word->text, mode->alias) == 0);
 	if (word->id == OPTION_SET)
 		return settings_check(mode->protocol, word->text, NULL) == 0 &&
-		       settings_hash(mode->protocol, word->text) ==
-			   settings_hash(mode->protocol, options->settings);
+		       settings_agree(mode->protocol, word->text, options->settings);
 	struct options copy;
 	memcpy(&copy, options, sizeof(copy));
 	/* Padding was copied too, and a parser writes only its field. */

@@ -75,6 +75,18 @@ settings_value(const struct protocol_setting *setting, const char *text)
 	return setting->initial;
 }
 
+bool
+settings_agree(const struct protocol *protocol, const char *given, const char *actual)
+{
+	for (uint32_t i = 0; i < PROTOCOL_SETTINGS_MAX; i++) {
+		const struct protocol_setting *s = &protocol->settings[i];
+		bool omitted = protocol->settings_since[i] != 0 && !settings_has(s, given);
+		if (!omitted && settings_value(s, given) != settings_value(s, actual))
+			return false;
+	}
+	return true;
+}
+
 uint32_t
 settings_hash(const struct protocol *protocol, const char *text)
 {

@@ -17,6 +17,9 @@ bool settings_has(const struct protocol_setting *setting, const char *text);
 /* The value that `text` gives the setting, or else its default. An unused row has 0. */
 uint32_t settings_value(const struct protocol_setting *setting, const char *text);
 
+/* Does `given` set what `actual` does? It may omit those that `oskr` adds: see settings_since. */
+bool settings_agree(const struct protocol *protocol, const char *given, const char *actual);
+
 /* A hash of all values, by which replicas compare them; 0 if all are the defaults. */
 uint32_t settings_hash(const struct protocol *protocol, const char *text);
 

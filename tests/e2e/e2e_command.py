@@ -123,6 +123,14 @@ def refusals(folder: Path) -> None:
             refused("in use", *start)
 
 
+def added_settings(folder: Path) -> None:
+    """A start may repeat the --set of `oskr init`, which has added one of its own."""
+    with cluster("mysticeti", 4, "--set", "leaders=3") as c:
+        refused("contradicts", *c.line(c.members[0]), "--set", "leaders=3,stay=0")
+        c.start(*c.members, more=["--set", "leaders=3"])
+        c.settles(0)
+
+
 def outages(folder: Path) -> None:
     """The bundles have CRLF line ends, and get no file but `ran`."""
     with cluster("vr", 3) as c:
@@ -309,5 +317,5 @@ def manual(folder: Path) -> None:
 
 
 if __name__ == "__main__":
-    stories.main([bundles, refusals, outages, mistakes, mismatch, answers, lcores, manual,
+    stories.main([bundles, refusals, added_settings, outages, mistakes, mismatch, answers, lcores, manual,
                   group_access, waits_asleep], each_mode=[serves])

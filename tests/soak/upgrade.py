@@ -35,9 +35,9 @@ def check(path: Path, top: Path, options: argparse.Namespace) -> None:
         if header["mode"] == "mysticeti" and cluster.embedded:
             # Replay under another schedule of leaders would decide another order.
             program, *words = cluster.command(cluster.front)
-            done = subprocess.run([options.build / program, *words, "--set", "stay=1", "--listen",
-                                   f"127.0.0.1:{free_ports.take()}"], capture_output=True, text=True, check=False,
-                                  timeout=options.timeout)
+            words += ["--set", "stay=1", "--listen", f"127.0.0.1:{free_ports.take()}"]
+            done = subprocess.run([options.build / program, *words], capture_output=True,
+                                  text=True, check=False, timeout=options.timeout)
             if done.returncode != 2 or 'written with "stay 0"' not in done.stderr:
                 raise Failed(f"a setting that the release lacked is not refused: {done}")
         cluster.start()

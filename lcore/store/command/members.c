@@ -408,8 +408,11 @@ upgrade_plan(struct console *c)
 		newest = reports[i].features > reports[newest].features ? i : newest;
 	}
 	c->next.features = reports[oldest].features;
-	if (c->next.features > head->features)
-		return options_take(c) != 0 ? PROGRAM_BAD_START : CONSOLE_CHANGE;
+	/* An earlier release may have raised the version without the settings that it brings. */
+	if (c->next.features >= features_newest() && options_take(c) != 0)
+		return PROGRAM_BAD_START;
+	if (c->next.features > head->features || strcmp(c->next.options, head->options) != 0)
+		return CONSOLE_CHANGE;
 	if (reports[newest].features > head->features)
 		return command_fail("member %u can only run feature version %u: install the new "
 				    "release there and restart it",

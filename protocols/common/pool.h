@@ -46,6 +46,8 @@ struct pool_cell {
 
 	bool inherits : 1; /* its place and `arrived_ns` are those of a request that it replaced */
 	bool deferred : 1; /* `ordered` only because others may propose it */
+	bool spread : 1;   /* it has been relayed to all */
+	uint8_t spreads : 2; /* its retries that went there without a budget: relays.c */
 };
 
 struct pool {

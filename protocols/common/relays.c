@@ -10,6 +10,7 @@ enum {
 	LAST_RESORT_TIMEOUTS = 2, /* per replica, so that each gets as many copies at any size */
 	LAST_RESORT_DOUBLINGS = 2,
 	OVERLOAD_DOUBLINGS = 5,
+	SPREADS_MAX = 2, /* of one request. Peers relay it back, which an overload would sustain */
 	STALL_TIMEOUTS = 4, /* each so many halve the rate of broadcasts */
 };
 
@@ -52,18 +53,13 @@ broadcast_admit(struct requests *q, uint32_t size)
 	return true;
 }
 
-/*
- * A request was served once it went to all, so the others probably need that, too. A replica that
- * learns no commits sees it only by the client's next request, which a faulty client could feign.
- */
+/* Lately, requests have been served only after they went to all. In an overload others are, too. */
 static bool
 spreading_helps(const struct requests *q)
 {
 	uint64_t recent_ns =
 	    q->me->now_ns - min_u64(q->me->now_ns, 2 * q->me->config.view_timeout_ns);
-	return q->spread_ns > recent_ns &&
-	       (q->head_ns > q->spread_ns ||
-		   (!q->me->config.byzantine && q->superseded_ns > recent_ns));
+	return q->served_ns[true] > recent_ns && q->served_ns[false] <= recent_ns;
 }
 
 /*
@@ -88,13 +84,15 @@ relay_retry(struct requests *q, const struct message *m, replica_set orderer, st
 	bool fragile = kept->proof == PROOF_VECTOR && kept->seq == m->header->seq;
 	bool overdue = member_others(q->me) != 0 && kept->seq == m->header->seq &&
 		       now_ns - c->arrived_ns > 2 * timeout_ns;
-	bool spreads = overdue && spreading_helps(q) && pool_is_free(&q->pool, cell) &&
-		       !set_has(orderer, q->me->config.self);
+	bool spreads = overdue && c->spreads < SPREADS_MAX && spreading_helps(q) &&
+		       pool_is_free(&q->pool, cell) && !set_has(orderer, q->me->config.self);
 	q->repeated = true;
 	if (spreads || !q->reminds || orderer == 0) {
 		if (overdue && now_ns - c->relayed_ns >= timeout_ns / 2 &&
 		    (spreads || (q->me->config.byzantine && broadcast_admit(q, m->header->size)))) {
 			c->relayed_ns = now_ns;
+			c->spread = true;
+			c->spreads = (c->spreads + spreads) & 3;
 			message_relay(m, member_others(q->me), out);
 		}
 		return;
@@ -170,6 +168,8 @@ relay_last_resort(struct requests *q, const struct message *m, struct outbox *ou
 	w->turns++;
 	if (vector)
 		memcpy(w->mac, mac_sampled(q, w, m), MAC_SIZE);
+	if (c->cell != 0)
+		q->pool.cells[c->cell - 1].spread = true;
 	if (w->differs && config->byzantine)
 		replies_must_sign(q, h->sender, h->seq, out);
 	message_relay(m, member_others(q->me), out);
@@ -222,6 +222,7 @@ requests_spread(struct requests *q, struct outbox *out)
 	q->repeated = false;
 	/* The oldest may be authentic only here, so every second turn goes round the pool. */
 	uint32_t at = q->spreads != 0 && q->spreads % 2 == 0 ? spread_next(q) : q->pool.first;
+	q->pool.cells[at - 1].spread = true;
 	outbox_relay(out, outbox_send(out, others), pool_request(&q->pool, at - 1));
 	return true;
 }

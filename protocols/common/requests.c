@@ -186,7 +186,9 @@ request_keep(struct requests *q, const struct message *m, replica_set orderer, s
 {
 	struct client_state *c = requests_client(q, m->header->sender);
 	if (c->cell != 0) {
-		q->superseded_ns = q->me->now_ns;
+		/* A replica that learns no commits has only this sign, which a liar could feign. */
+		if (!q->me->config.byzantine)
+			q->served_ns[q->pool.cells[c->cell - 1].spread] = q->me->now_ns;
 		if (q->pool.cells[c->cell - 1].ordered)
 			pending_drop(q, c);
 	}

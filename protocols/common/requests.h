@@ -80,12 +80,12 @@ struct requests {
 	uint64_t *refused_ns; /* like `clients`: since when each has waited for a cell; 0: not */
 	struct relay_wait (*waits)[2]; /* like `clients`: for retries without and with MACs */
 	uint64_t head_ns;	       /* when the oldest pending request became that */
-	uint64_t written_ns;	/* when the last batch with requests was written; 0: none was */
-	uint64_t overflow_ns;	/* when a request was last relayed without a cell */
-	uint64_t spread_ns;	/* when requests_spread() last relayed one */
-	uint64_t superseded_ns; /* when a client last replaced its pending request */
-	uint64_t retry_ns;	/* when the bucket of retries that were relayed to all is empty */
-	uint64_t executed_seq;	/* of the last batch of replies_send(); 0: not told */
+	uint64_t written_ns;   /* when the last batch with requests was written; 0: none was */
+	uint64_t overflow_ns;  /* when a request was last relayed without a cell */
+	uint64_t spread_ns;    /* when requests_spread() last relayed one */
+	uint64_t served_ns[2]; /* when one last left the pool, by pool_cell.spread */
+	uint64_t retry_ns;     /* when the bucket of retries that were relayed to all is empty */
+	uint64_t executed_seq; /* of the last batch of replies_send(); 0: not told */
 	uint64_t batch_mark;
 	/* A restart forgets who has to sign. Until this time, any client may. */
 	uint64_t lenient_until_ns;
@@ -378,6 +378,7 @@ requests_executed(struct requests *q, uint16_t client, uint64_t timestamp)
 		return;
 	}
 	bool oldest = q->pool.first == c->cell;
+	q->served_ns[q->pool.cells[c->cell - 1].spread] = q->me->now_ns;
 	pool_remove(&q->pool, c->cell - 1);
 	c->cell = 0;
 	/* "stops the timer when it is no longer waiting to execute the request, but restarts

@@ -107,7 +107,7 @@ waits_judge(struct sim *sim)
 
 /* The clients reach only replica 1. The links between `cut` and it are down until `end_ns`. */
 static void
-crowd_tell(const char *mode, uint16_t n, uint32_t clients, replica_set cut, uint64_t end_ns)
+crowd_tell(const char *mode, uint16_t n, uint16_t clients, replica_set cut, uint64_t end_ns)
 {
 	const struct fault faults[] = {
 	    {.kind = FAULT_ONE_WAY,
@@ -120,7 +120,7 @@ crowd_tell(const char *mode, uint16_t n, uint32_t clients, replica_set cut, uint
 	const struct scenario s = {.mode = mode,
 	    .clients = clients,
 	    .batch = 64,
-	    .operations = 2 * clients,
+	    .operations = 2U * clients,
 	    .retry_ns = TIMEOUT_NS / 5,
 	    .horizon_ns = HORIZON_NS,
 	    .views_max = 150,

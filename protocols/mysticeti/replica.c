@@ -130,8 +130,9 @@ tick(struct mysticeti *r, struct outbox *out)
 	    r->order.deferred_ns = 0) \
 	/* Every step advances. */ \
 	ROW(WHEN(mysticeti_can_advance(r)), IGNORED) \
-	ROW(mysticeti_propose_deadline(r), mysticeti_propose(r, out)) \
+	/* Readiness is journaled before the block that abstains. */ \
 	ROW(timeouts_deadline(&r->timeouts), mysticeti_timeouts_on_timer(r, out)) \
+	ROW(mysticeti_propose_deadline(r), mysticeti_propose(r, out)) \
 	ROW(r->repair.owed != 0 ? 0 : r->repair.sweep_ns, mysticeti_sweep(r, out)) \
 	ROW(WHEN(r->requests.recheck != 0), requests_recheck(&r->requests, out))
 /* clang-format on */

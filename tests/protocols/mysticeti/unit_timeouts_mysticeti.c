@@ -118,6 +118,18 @@ readiness_is_joined_and_repeated(void)
 	}
 }
 
+/* A power cut between the two must not leave an abstention that too few are ready for. */
+static void
+readiness_precedes_the_abstention(void)
+{
+	leader_withhold();
+	time_leap(4ULL * TIMEOUT_NS);
+	timeouts_give("bcdg", LED_BY_F, READY);
+	while (r->own.round == LED_BY_F && mysticeti_replica.deadline(r) <= rig.now_ns)
+		step((struct event){.type = EVENT_TIMEOUT});
+	CU_ASSERT(r->own.round == LED_BY_F + 1 && told.seq == (EXPIRED | READY));
+}
+
 /* With e away, b gets four votes. */
 static void
 votes_withhold(void)
@@ -338,6 +350,7 @@ rounds_outlast_an_outage(void)
 static const struct unit_story stories[] = {
     {"a leader is given up by agreement", a_leader_is_given_up_by_agreement},
     {"readiness is joined and repeated", readiness_is_joined_and_repeated},
+    {"readiness precedes the abstention", readiness_precedes_the_abstention},
     {"a vote ends the wait for votes", a_vote_ends_the_wait_for_votes},
     {"a correct peer ends the wait for votes", a_correct_peer_ends_the_wait_for_votes},
     {"a twin ends the wait for votes", a_twin_ends_the_wait_for_votes},

@@ -286,6 +286,7 @@ raft_on_request_vote(struct raft *r, const struct message_header *h, struct outb
 		return;
 	if (r->voted_for == RAFT_NOBODY) {
 		r->voted_for = h->sender;
+		r->hesitates = false;
 		if (RULE(RAFT_VOTE_UNSAVED))
 			raft_persist(r, out);
 		raft_election_timer_reset(r);

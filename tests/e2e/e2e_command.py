@@ -317,5 +317,5 @@ def manual(folder: Path) -> None:
 
 
 if __name__ == "__main__":
-    stories.main([bundles, refusals, added_settings, outages, mistakes, mismatch, answers, lcores, manual,
-                  group_access, waits_asleep], each_mode=[serves])
+    stories.main([bundles, refusals, added_settings, outages, mistakes, mismatch, answers,
+                  lcores, manual, group_access, waits_asleep], each_mode=[serves])

@@ -202,11 +202,26 @@ lost_requeue(struct vr *r)
 {
 	struct pool *pool = &r->requests.pool;
 	uint64_t recent_ns = r->me.now_ns - min_u64(r->me.now_ns, trip_ns(r));
+	/* A deaf leader's backlog never shrinks, and its relays would fill later views' logs. */
+	if (r->me.now_ns - r->stamp_ns > r->me.config.view_timeout_ns)
+		return;
+	sequenced_of(r)->admission.requeued_ns = r->me.now_ns;
 	apply_requeue(&r->apply, &r->log, &r->requests);
 	for (uint32_t at = pool->first; at != 0; at = pool->cells[at - 1].next) {
 		if (pool->cells[at - 1].relayed_ns > recent_ns)
 			pool_order(pool, at - 1);
 	}
+}
+
+void
+sequenced_relays_repeat(struct vr *r)
+{
+	uint64_t timeout_ns = r->me.config.view_timeout_ns;
+	uint64_t since_ns =
+	    max_u64(sequenced_of(r)->admission.requeued_ns, sequenced_of(r)->begun_ns);
+	if (is_leader(r) && r->me.now_ns - since_ns > timeout_ns &&
+	    requests_waited_ns(&r->requests) > timeout_ns)
+		lost_requeue(r);
 }
 
 uint64_t
@@ -220,13 +235,10 @@ void
 sequenced_review(struct vr *r)
 {
 	struct admission *a = &sequenced_of(r)->admission;
-	/* A deaf leader's backlog never shrinks, and its relays would fill later views' logs. */
-	bool hears = r->me.now_ns - r->stamp_ns <= r->me.config.view_timeout_ns;
 	/* Slots are held for relays on their way, so the diversion itself may cause the queue. */
 	bool lasts = (a->crowded && ++a->reviews < 1U << a->relapses) || is_full(r) ||
 		     requests_waited_ns(&r->requests) > period_ns(r);
-	if (hears)
-		lost_requeue(r);
+	lost_requeue(r);
 	a->crowded = false;
 	a->review_ns = lasts ? r->me.now_ns + period_ns(r) : 0;
 	a->ended_ns = r->me.now_ns;

@@ -48,7 +48,8 @@ struct admission {
 	uint64_t timed_ns;
 	uint32_t spreads; /* doublings of their spacing, because they have overflowed the log */
 	uint64_t spread_ns;
-	bool crowded; /* one has found no slot since the last review */
+	uint64_t requeued_ns; /* when the lost ones were last repeated */
+	bool crowded;	      /* one has found no slot since the last review */
 	/* The present or last overload: */
 	uint64_t begun_ns;
 	uint64_t ended_ns;  /* its last review */
@@ -181,6 +182,8 @@ void sequenced_relay(struct vr *r, struct outbox *out);
 void sequenced_resubmit(struct vr *r, const struct message_header *request, struct outbox *out);
 /* Requests find no slots: the sequencer is to divert them to the leader. Followers ignore this. */
 void sequenced_on_overload(struct vr *r);
+/* Once a tick. A reminder repeats only the oldest relay, so this repeats all once it is overdue. */
+void sequenced_relays_repeat(struct vr *r);
 /* An authentic ORDERED has found no room in the log. The leader queues its requests. */
 void sequenced_on_overflow(struct vr *r, const struct message *m, struct outbox *out);
 /* Sees each accepted stamp. False: it has no number, and its request is queued instead. */

@@ -100,9 +100,7 @@ sequenced_may_begin(struct vr *r, struct outbox *out)
 		return true;
 	if (sequenced_of(r)->life != 0) {
 		sequencer_probe(r, out);
-		/* Its reviews repeat all lost relays, and a reminder only the oldest. */
-		if (requests_waited_ns(&r->requests) > r->me.config.view_timeout_ns)
-			sequenced_on_overload(r);
+		sequenced_relays_repeat(r);
 		return true;
 	}
 	bool again = sequenced_of(r)->asked;

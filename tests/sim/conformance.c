@@ -22,7 +22,7 @@ enum {
 	LONG_OPERATIONS = 150, /* more than any log or tree of blocks holds */
 	SETUP_TIMEOUTS = 2000, /* for each step before the horizon */
 	TRUSTED_VIEWS_MIN = 16,
-	LEAPS_PER_VIEW = 12,
+	LEAPS_PER_VIEW = 14,
 	LATENCY_MAX_US = 5000, /* "network speed": a hundred hops, a tenth of a client's retry */
 	STEPS_MAX = 6000000,
 	LARGE_SIZE = 96 * 1024, /* bytes: 200 segments, so 1 % loss hits most messages */

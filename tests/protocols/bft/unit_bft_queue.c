@@ -154,6 +154,7 @@ only_service_moves_a_client(void)
 	for (cells_count = CELLS; cells_count <= CLIENTS; cells_count++) {
 		const struct protocol_config config = {.replicas_count = 4,
 		    .faults = 1,
+		    .view_timeout_ns = 1000000000,
 		    .instances_count = 1,
 		    .slots_count = CLIENTS,
 		    .held_max = cells_count,

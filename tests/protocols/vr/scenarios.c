@@ -705,7 +705,7 @@ idle_backup_joins_a_view_change(void)
 	tell((struct scenario){.story = "only a replica between views gets requests",
 	    .mode = "vr",
 	    .lost = R(1),
-	    .answered_ns = 400 * MS,
+	    .answered_ns = 120 * MS, /* before the last resort of relays.h */
 	    PLANNED(planned),
 	    .rules = {
 		{.from = R(0), .view = SCENARIO_IS(0), .at_ns = 100 * MS, .act = SCENARIO_DROP},

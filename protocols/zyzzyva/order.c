@@ -12,10 +12,12 @@ enum { LULL_PART = 16 }; /* of a tick: nobody has come for so long */
 
 /* ---- the primary's batches ------------------------------------------------- */
 
+/* To order on top of a later view's checkpoint could contradict its own earlier ORDER-REQs. */
 static bool
 window_open(const struct zyzzyva *r)
 {
 	return replica_speaks(r) && replica_leads(r) && !r->moving &&
+	       r->stable_proof.signatures[0].view <= r->me.view &&
 	       r->proposed + 1 - r->stable <= r->window_log &&
 	       r->proposed + 1 - r->executed <= r->me.config.window;
 }

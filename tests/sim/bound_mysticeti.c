@@ -35,6 +35,7 @@ enum mark {
 	MARK_BASE,
 	MARK_WAIT,
 	MARK_CLAIMED,
+	MARK_READY, /* the last round whose leader it has given up, once that is on disk */
 	MARK_ASKED, /* this and the next are kept per pair of replicas */
 	MARK_NAMED,
 	MARKS_COUNT
@@ -299,6 +300,47 @@ pace_judge(struct sim_node *node, const struct mysticeti *r)
 }
 
 static uint64_t
+last_given_up(const struct mysticeti *r)
+{
+	return max_u64(r->readiness.rounds[0], r->readiness.rounds[1]);
+}
+
+/* The wait for votes ends only if no correct replica abstains alone, or forgets that it may have.
+ */
+static void
+abstention_judge(struct sim_node *node, const struct mysticeti *r)
+{
+	struct sim *sim = node->sim;
+	const struct dag *d = &r->dag;
+	uint64_t saved =
+	    d->authors[node->identity].latest > last_given_up(r) ? last_given_up(r) : 0;
+	bool remembers = r->me.config.durable && !node->damaged_ever && r->restart.floor == 0 &&
+			 !r->restart.recovering;
+	if (remembers && r->begun &&
+	    mark_raise(sim, d, MARK_READY, node->index, saved) > last_given_up(r))
+		sim_fail(
+		    sim, "restart: replica %u forgets that it has given up a leader", node->index);
+	uint64_t round = r->own.next - 1;
+	if (r->own.next == 0 || r->own.outdated || r->own.held || d->high > round ||
+	    round <= committed_round(r) + DAG_USUAL_ROUNDS + dag_rounds_hasty(&r->me.config) ||
+	    dag_first(d, round,
+		mysticeti_leader(&r->me.config, round * mysticeti_leaders(&r->me.config))) != NULL)
+		return;
+	uint32_t ready = 0;
+	for (struct sim_node *peer = sim->nodes; peer < sim->nodes + sim->replicas_count; peer++) {
+		const struct mysticeti *p =
+		    peer->correct && peer->up ? node_machine(peer, r->me.config.instance) : NULL;
+		ready += p == NULL || p->restart.recovering || p->restart.floor != 0 ||
+			 peer->damaged_ever || last_given_up(p) >= round;
+	}
+	if (ready < r->me.quorum)
+		sim_fail(sim,
+		    "rounds: replica %u may abstain in round %" PRIu64
+		    ", but no quorum is ready to",
+		    node->index, round + 1);
+}
+
+static uint64_t
 ticks_ns(const struct sim *sim, uint64_t ticks)
 {
 	return ticks * sim->options.view_timeout_ns / MYSTICETI_TICKS;
@@ -520,6 +562,7 @@ lemmas_judge(struct sim_node *node, const struct mysticeti *r)
 	commits_judge(node, r);
 	progress_judge(node, r);
 	pace_judge(node, r);
+	abstention_judge(node, r);
 	if (d->pending_count > 0)
 		contested_judge(node, d->pending[word % d->pending_count]);
 	for (uint32_t i = 0; i < min_u32(BLOCKS_PER_BURST, d->blocks_count); i++)

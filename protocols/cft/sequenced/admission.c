@@ -146,13 +146,12 @@ static void
 return_note(struct vr *r, const struct message_header *first)
 {
 	struct admission *a = &sequenced_of(r)->admission;
-	uint64_t *sent_ns = &sequenced_of(r)->relay_ns[first->sender];
-	if (a->review_ns != 0 && *sent_ns >= a->begun_ns)
-		a->trip_ns = max_u64(r->me.now_ns - *sent_ns, a->trip_ns - a->trip_ns / TRIP_DECAY);
-	/* Counted one by one: a relay that has overtaken others does not show that they are lost.
-	 */
-	a->returned += *sent_ns != 0 && a->returned < sequenced_of(r)->relays;
-	*sent_ns = 0;
+	struct sent_relay *relay = &sequenced_of(r)->relay_of[first->sender];
+	if (a->review_ns != 0 && relay->sent_ns >= a->begun_ns)
+		a->trip_ns =
+		    max_u64(r->me.now_ns - relay->sent_ns, a->trip_ns - a->trip_ns / TRIP_DECAY);
+	a->returned = max_u64(a->returned, relay->ordinal);
+	relay->sent_ns = 0;
 	if (a->timed_slot == 0) {
 		a->timed_slot = sequenced_of(r)->taken(r) + 1;
 		a->timed_ns = r->me.now_ns;
@@ -349,8 +348,8 @@ sequenced_relay(struct vr *r, struct outbox *out)
 		r->urgent = max_u64(r->urgent, r->log.committed);
 	if (r->me.now_ns >= under_way_ns(r))
 		a->returned = s->relays;
-	s->relay_ns[pool_request(pool, pool_next(pool) - 1)->sender] = r->me.now_ns;
-	s->relays++;
+	s->relay_of[pool_request(pool, pool_next(pool) - 1)->sender] =
+	    (struct sent_relay){++s->relays, r->me.now_ns};
 	struct send *send = outbox_send(out, sequenced_sequencer(r));
 	/* A sequencer of an earlier release takes only plain requests. */
 	if ((send->to & a->diverters) != 0)

@@ -37,11 +37,16 @@ struct sequenced_checkpoint {
 	uint8_t state32[32];
 };
 
+struct sent_relay {
+	uint64_t ordinal;
+	uint64_t sent_ns;
+};
+
 /* The leader's, in its present view. */
 struct admission {
 	/* Its relays: */
 	uint64_t relayed_ns; /* when the last was sent; 0: none was */
-	uint64_t returned;   /* how many are back, or count as lost */
+	uint64_t returned;   /* the latest that has come back; earlier ones are back or lost */
 	uint64_t trip_ns;    /* the longest that they have lately taken to come back */
 	uint64_t commit_ns;  /* and from then until their slots were free again; 0: unknown */
 	uint64_t timed_slot; /* the next sample of that; 0: none is under way */
@@ -79,8 +84,8 @@ struct sequenced {
 	uint64_t begun_ns;  /* when this replica entered its view; 0: it is still in the first */
 	uint64_t detour_ns; /* when a request last came that was not sent to a sequencer */
 	struct admission admission;
-	uint64_t relays;    /* sent so far */
-	uint64_t *relay_ns; /* by client: when one began with its request; 0: it is back */
+	uint64_t relays;	     /* sent so far */
+	struct sent_relay *relay_of; /* by client: the last that began with its request */
 	uint32_t checkpoints_count;
 	struct sequenced_checkpoint checkpoints[SEQUENCED_CHECKPOINTS_MAX];
 	uint8_t *bundles;
@@ -117,7 +122,7 @@ sequenced_layout(struct vr *r, const struct protocol_config *c, size_t extension
 	}
 	ARENA_BYTES(
 	    &a, sequenced_of(r)->bundles, (size_t)SEQUENCED_BUNDLES_MAX * SEQUENCED_BUNDLE_SIZE);
-	ARENA_BYTES(&a, sequenced_of(r)->relay_ns, c->slots_count * sizeof(uint64_t));
+	ARENA_BYTES(&a, sequenced_of(r)->relay_of, c->slots_count * sizeof(struct sent_relay));
 	return a;
 }
 

@@ -669,6 +669,30 @@ overdue_retries_are_relayed_within_limits(void)
 	close_replica();
 }
 
+/* Copies of a retry that are relayed, just after another request was served by being spread. */
+static uint32_t
+relays_while_spreading_helps(uint64_t timestamp)
+{
+	rig.me.now_ns += TIMEOUT_NS / 2;
+	rig.requests.served_ns[true] = rig.me.now_ns;
+	request_comes(CLIENT, timestamp, 0);
+	return rig.out.sends_count;
+}
+
+/* Peers relay it back, so without a limit one overdue request would circle for ever. */
+static void
+each_request_is_spread_twice_without_a_budget(void)
+{
+	open_replica(3);
+	for (uint64_t timestamp = 1; timestamp <= 2; timestamp++) {
+		request_comes(CLIENT, timestamp, 0);
+		rig.me.now_ns += 2ULL * TIMEOUT_NS;
+		for (uint32_t i = 0; i < 6; i++)
+			CU_ASSERT_EQUAL(relays_while_spreading_helps(timestamp), i < 2);
+	}
+	close_replica();
+}
+
 static void
 older_requests_take_no_turn(void)
 {
@@ -752,6 +776,8 @@ static const struct unit_story stories[] = {
     {"the last resort relays whatever became of a request",
 	last_resort_relays_whatever_became_of_a_request},
     {"spread cannot be steered", spread_cannot_be_steered},
+    {"each request is spread twice without a budget",
+	each_request_is_spread_twice_without_a_budget},
     {"older requests take no turn", older_requests_take_no_turn},
     {"overdue retries are relayed within limits", overdue_retries_are_relayed_within_limits},
     {"load leaves the overflow to retries", load_leaves_the_overflow_to_retries},

@@ -82,6 +82,23 @@ is_fit(const struct vr *r)
 	       (r->backoff.doublings == 0 || reached >= r->me.quorum);
 }
 
+static bool
+majority_is_prompt(const struct vr *r)
+{
+	uint64_t latency_ns = vitals_latency_ns(&r->vitals);
+	return latency_ns != 0 && latency_ns <= r->me.config.view_timeout_ns;
+}
+
+bool
+vr_repeats_pile_up(const struct vr *r)
+{
+	/* Only the probes of a failed view keep the gap current. */
+	bool bursts = r->vitals.gap_ns != 0 && r->backoff.doublings > 0;
+	/* The answers that would reveal the bursts may be what is crowded out. */
+	bool unheard = r->backoff.doublings == BACKOFF_DOUBLINGS_MAX && !majority_is_prompt(r);
+	return bursts || unheard || disk_lag_is_long(&r->vitals.lag, &r->me);
+}
+
 /* ---- events ------------------------------------------------------------------------- */
 
 void

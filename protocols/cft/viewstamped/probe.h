@@ -25,5 +25,7 @@ void vr_probe_tick(struct vr *r, struct outbox *out);
 uint64_t vr_probe_alive_ns(const struct vr *r);
 /* Counts the views in which the sequencer falls silent: its TICKs may queue behind requests. */
 void vr_probe_sequencer_judge(struct vr *r);
+/* Repeats would pile up behind the disk, or until a link's next burst, and crowd out the rest. */
+bool vr_repeats_pile_up(const struct vr *r);
 
 #endif

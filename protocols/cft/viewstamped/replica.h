@@ -402,15 +402,6 @@ vr_answer_is_queued(const struct vr *r, uint64_t sent_ns)
 	return disk_lag_is_long(&r->vitals.lag, &r->me) && sent_ns >= r->vitals.lag.busy_ns;
 }
 
-/* Repeats would pile up behind the disk, or until a link's next burst, and crowd out the rest. */
-static inline bool
-vr_repeats_pile_up(const struct vr *r)
-{
-	/* Only the probes of a failed view keep the gap current. */
-	bool bursts = r->vitals.gap_ns != 0 && r->backoff.doublings > 0;
-	return bursts || disk_lag_is_long(&r->vitals.lag, &r->me);
-}
-
 static inline bool
 vr_tick_is_late(const struct vr *r)
 {

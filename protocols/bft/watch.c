@@ -17,8 +17,9 @@ enum {
 	LATE_TICKS = 32,       /* over which a late tick is forgotten */
 	LOCAL_FACTOR = 2,      /* the leader's host may be so much slower than this one */
 	SAVED_FACTOR = 8,      /* a quick round earns at most so many times its wait */
-	ROUND_TURNS = 4, /* requests per client in a round, beyond which the leader is unfair */
-	SCORE_SLOW = 2,	 /* for a slow period; any other takes 1 off */
+	ROUND_TURNS = 4,     /* requests per client in a round, beyond which the leader is unfair */
+	ROUND_TIMEOUTS = 64, /* nor may a round last longer, however large its batches are */
+	SCORE_SLOW = 2,	     /* for a slow period; any other takes 1 off */
 	SCORE_LIMIT = 8,
 	PROVEN_MIN = 2, /* slow periods that show more than one delayed message */
 	FACTOR_MAX = 1024,
@@ -64,6 +65,14 @@ fairness_holds(struct watch_fairness *f, const struct executed *e, uint32_t stri
 	f->requests_count += e->results_count;
 	uint64_t turns = ROUND_TURNS * (f->clients_count + 1);
 	return f->requests_count <= turns && f->empty_count <= turns * stride;
+}
+
+/* Each execution restarts the view's timer, so only this limits the wait behind many requests. */
+static bool
+round_is_overdue(const struct watch *w)
+{
+	const struct member *me = w->requests->me;
+	return me->now_ns > w->fairness.begun_ns + ROUND_TIMEOUTS * me->config.view_timeout_ns;
 }
 
 void
@@ -158,7 +167,7 @@ watch_on_executed(struct watch *w, const struct executed *e, uint32_t size)
 	w->fairness.empty_count += size == 0 && stride > 1;
 	w->executing = !e->last;
 	w->executed_ns = me->now_ns;
-	if (!fairness_holds(&w->fairness, e, stride) || !e->last)
+	if (!fairness_holds(&w->fairness, e, stride) || !e->last || round_is_overdue(w))
 		return;
 	if (w->resume_ns == 0)
 		w->resume_ns = me->now_ns + 1;
@@ -196,7 +205,7 @@ doubt_note(struct watch *w)
 	    (q->pool.first != 0 && q->pool.cells[q->pool.first - 1].arrived_ns <= w->clean_ns);
 }
 
-/* A period in which nothing was executed is left to the view's timer. */
+/* Time in which nothing was executed is left to the view's timer. */
 static void
 period_judge(struct watch *w)
 {
@@ -204,11 +213,12 @@ period_judge(struct watch *w)
 	const struct watch_account *p = &w->period;
 	round_end(w);
 	uint64_t allowed_ns = max_u64(p->allowed_ns, watch_latency_ns(w));
+	uint64_t since_ns = round_is_overdue(w) ? w->fairness.begun_ns : p->begun_ns;
 	if (p->waited_ns / w->factor <= allowed_ns ||
 	    p->waited_ns <= me->config.view_timeout_ns / HARMLESS_PART) {
 		w->score -= w->score > 0;
 		w->proven *= w->score > 0;
-	} else if (w->executed_ns > p->begun_ns && RULE(BFT_SLOW_KEPT)) {
+	} else if (w->executed_ns > since_ns && RULE(BFT_SLOW_KEPT)) {
 		w->score = min_u32(w->score + SCORE_SLOW, 2 * SCORE_LIMIT);
 		uint64_t excess = p->waited_ns / (allowed_ns + 1) + 1;
 		w->excess = w->proven == 0 ? excess : min_u64(w->excess, excess);

@@ -6,6 +6,7 @@ protocol_units += {
   'bft_requests': files('unit_bft_requests.c'),
   'bft_resignation': files('unit_bft_resignation.c'),
   'bft_signing': files('unit_bft_signing.c'),
+  'bft_watch': files('unit_bft_watch.c'),
 }
 protocol_scenarios += {
   'scenarios_adversary': files('unit_scenarios_adversary.c'),

@@ -232,7 +232,13 @@ shape_fits(const struct client *c, const struct message *m)
 	}
 }
 
-/* Does it say something about what its slot asks now? Once false, false for ever. */
+static bool
+signs_now(const struct slot *slot)
+{
+	return slot->must_sign && slot->retries % VECTOR_RETRIES != VECTOR_RETRIES - 1;
+}
+
+/* Does it say something about what its slot asks now? */
 static bool
 is_awaited(const struct client *c, const struct message_header *h)
 {
@@ -241,7 +247,7 @@ is_awaited(const struct client *c, const struct message_header *h)
 	const struct slot *slot = &c->slots[client_slots_index(&c->ops, h)];
 	/* Only a vector of MACs can hold at some replicas and not at others. */
 	if (h->type == BFT_MUST_SIGN)
-		return c->ops.config.request_proof == PROOF_VECTOR && !slot->must_sign &&
+		return c->ops.config.request_proof == PROOF_VECTOR && !signs_now(slot) &&
 		       !slot->reading;
 	/* A timestamp is either a READ's or a REQUEST's, never both. */
 	return slot->reading == ((h->view & BFT_REPLY_READ) != 0);
@@ -291,12 +297,6 @@ bft_client_screen(const void *self, const struct message *m, struct claims *clai
 }
 
 /* ---- asking --------------------------------------------------------------------- */
-
-static bool
-signs_now(const struct slot *slot)
-{
-	return slot->must_sign && slot->retries % VECTOR_RETRIES != VECTOR_RETRIES - 1;
-}
 
 /* Retries try the sequencers in turn, in any view. f + 1 replicas relay later ones, then all. */
 static void
@@ -720,7 +720,11 @@ on_must_sign(struct client *c, uint32_t index, const struct event *event, struct
 	slot->objectors |= replica_bit(event->message->header->sender);
 	if (quorum_count(slot->objectors) < quorum_weak(c->ops.config.faults))
 		return;
-	sign_from_now(c, slot);
+	/* Else they refuse one of its retries with a vector, which must not cost a whole interval.
+	 */
+	if (!slot->must_sign)
+		sign_from_now(c, slot);
+	slot->objectors = 0;
 	ask_again(c, index, event->now_ns, out);
 }
 

@@ -342,7 +342,14 @@ f_plus_one_make_us_sign(void)
 	/* Whoever has forgotten that we sign looks at vectors alone: now and then one goes. */
 	wait_for_send();
 	expect_sent(everybody(), MESSAGE_REQUEST, BFT_WHOLE, PROOF_VECTOR);
-	CU_ASSERT_EQUAL(must_sign(5), DROPPED);
+	/* If f + 1 refuse it, a signed one follows at once, and the penalty does not grow. */
+	must_sign(5);
+	must_sign(1);
+	expect_nothing();
+	must_sign(2);
+	expect_sent(everybody(), MESSAGE_REQUEST, BFT_WHOLE, PROOF_SIGNATURE);
+	CU_ASSERT_EQUAL(must_sign(3), DROPPED);
+	CU_ASSERT_EQUAL(figure("slots_signed"), 1);
 	wait_for_send();
 	expect_sent(everybody(), MESSAGE_REQUEST, BFT_WHOLE, PROOF_SIGNATURE);
 	for (uint16_t from = 0; from < 3; from++)

@@ -240,6 +240,8 @@ minbft_repair_on_status(struct minbft *r, const struct message *m)
 	peer_observe(r, m, &b);
 	if (!status_admit(r, p, b.wall_us))
 		return;
+	if (b.wall_us >= p->shares[0].number)
+		p->change = m->header->view;
 	p->stable = b.stable;
 	p->executed = b.executed;
 	p->offer_due = p->offered != 0 || minbft_outruns(r, b.executed);

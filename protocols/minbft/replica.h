@@ -178,6 +178,7 @@ struct peer {
 	uint64_t trusted_ns; /* as linked_ns, for the lenient detector */
 	uint64_t asked;	     /* the view that it asks for by REQ-VIEW-CHANGE, ... */
 	uint64_t asked_ns;
+	uint64_t change;    /* said.change, by its newest STATUS */
 	uint64_t heard_ns;  /* awake_ns when its last STATUS came */
 	uint64_t linked_ns; /* when it last heard this replica, voted, and had not left our view */
 	uint64_t acknowledged; /* it has read this replica's messages up to here */

@@ -362,6 +362,15 @@ members_choose(struct minbft *r)
 	return members;
 }
 
+/* One that is behind its own messages has lost its counter, and will send no VIEW-CHANGE. */
+static bool
+may_yet_leave(const struct minbft *r, uint32_t who)
+{
+	const struct peer *p = &r->peers[who];
+	const struct track *t = &r->streams[who].at;
+	return minbft_is_recent(r, p->heard_ns) && (has_left(r, t) || p->change >= t->change);
+}
+
 /*
  * Overdrawn replicas vote only as members. Adds those whose logs need no batch of another view than
  * `from`. The rest then enter this view, and so qualify in the next. False: one is still awaited.
@@ -380,7 +389,7 @@ members_extend(struct minbft *r, uint64_t from, replica_set *members)
 							     r->peers[who].clock_agrees)))
 			*members |= replica_bit(who);
 		else if (!has_left(r, t) || !minbft_log_is_premature(r, from, t->slot))
-			awaited |= minbft_is_recent(r, r->peers[who].heard_ns);
+			awaited |= may_yet_leave(r, who);
 	}
 	return !awaited || r->me.now_ns - r->full_ns >= timeout_ns(r) / 4;
 }

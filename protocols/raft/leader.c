@@ -232,6 +232,8 @@ raft_on_append_reply(struct raft *r, const struct message_header *h, struct outb
 	}
 	if (reply->waiting != 0 || raft_has_siblings(r))
 		r->leading.commit_urgent = max_u64(r->leading.commit_urgent, h->seq);
+	if (h->seq < r->log.committed)
+		r->leading.laggard_ns = r->me.now_ns;
 	round_answered(r, h->sender, reply->round);
 	match_advance(r, h->sender, h->seq, out);
 	if ((r->leading.successor & replica_bit(h->sender)) != 0 && h->seq == r->log.last &&
@@ -244,18 +246,26 @@ raft_on_append_reply(struct raft *r, const struct message_header *h, struct outb
 /*
  * A leader that cannot hear a sibling's leader, or lacks the epoch's opening state, executes
  * nothing. Its full window stops every replica. It hands over after longer than an election.
+ *
+ * The sibling's leader may instead be a follower that waits for slow entries, which each new term
+ * voids. So while a laggard answers, each futile handover doubles the wait.
  */
 static void
 stall_watch(struct raft *r)
 {
-	enum { STALL_TIMEOUTS = 2 };
+	enum { STALL_TIMEOUTS = 2, STALL_DOUBLINGS = 5 };
 	struct raft_leading *l = &r->leading;
+	if (r->stalls.executed != r->apply.executed)
+		r->stalls = (struct raft_stalls){.executed = r->apply.executed};
+	bool lags = r->me.now_ns - l->laggard_ns < r->timeout_ns;
+	uint64_t wait_ns = STALL_TIMEOUTS * r->timeout_ns << (lags ? r->stalls.count : 0);
 	if (r->apply.executed != l->executed || r->apply.executed == r->log.committed)
 		l->stalled_ns = 0;
 	else if (l->stalled_ns == 0)
 		l->stalled_ns = r->me.now_ns;
-	else if (r->me.now_ns - l->stalled_ns > STALL_TIMEOUTS * r->timeout_ns + r->jitter_ns) {
+	else if (r->me.now_ns - l->stalled_ns > wait_ns + r->jitter_ns) {
 		raft_transfer_leadership(r, r->me.everybody);
+		r->stalls.count += lags && r->stalls.count < STALL_DOUBLINGS;
 		l->stalled_ns = 0;
 	}
 	l->executed = r->apply.executed;

@@ -47,12 +47,19 @@ struct raft_leading {
 	uint64_t transfer_ns; /* when that transfer began */
 	uint64_t executed;    /* at the last tick */
 	uint64_t stalled_ns;  /* since when committed entries have waited in vain; 0: they do not */
+	uint64_t laggard_ns;  /* when a follower last answered that lacks committed entries */
 	struct progress progress;
 	uint64_t rounds[BFT_REPLICAS_MAX]; /* the highest that each replica has answered */
 	struct {
 		uint64_t nonce;
 		uint64_t index; /* the first entry appended after the nonce arrived; 0: none */
 	} recoveries[BFT_REPLICAS_MAX];
+};
+
+/* Handovers of a stalled leader that have not moved execution beyond `executed`. */
+struct raft_stalls {
+	uint64_t executed;
+	uint32_t count;
 };
 
 struct raft {
@@ -90,6 +97,7 @@ struct raft {
 	struct reads reads;
 	struct raft_following following;
 	struct raft_leading leading;
+	struct raft_stalls stalls;
 	struct vitals vitals;
 	union apply_bookmark bookmark;
 };

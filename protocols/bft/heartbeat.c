@@ -252,6 +252,15 @@ heartbeat_resign(struct heartbeat *h, uint64_t view, struct outbox *out)
 	resignation_write(&h->resignation, me, view, out->sends[out->sends_count - 1].header);
 }
 
+bool
+heartbeat_disk_hangs(struct heartbeat *h, struct outbox *out)
+{
+	const struct member *me = h->me;
+	if (me->config.durable && me->now_ns - h->sampled_ns >= me->config.view_timeout_ns)
+		disk_probe(h, out);
+	return heartbeat_disk_ns(h) > silence_explained_ns(h, h->disk_ns[me->config.self]);
+}
+
 uint64_t
 heartbeat_disk_ns(const struct heartbeat *h)
 {

@@ -87,6 +87,8 @@ bool heartbeat_on_resignation(struct heartbeat *h, const struct message *m, uint
 void heartbeat_resign(struct heartbeat *h, uint64_t view, struct outbox *out);
 /* Call twice per view timeout or more often. At most two sends. */
 void heartbeat_tick(struct heartbeat *h, const struct heartbeat_status *status, struct outbox *out);
+/* Times the own disk once per timeout, by one send. True: a write is long overdue. */
+bool heartbeat_disk_hangs(struct heartbeat *h, struct outbox *out);
 /* The latency of this replica's disk; 0 without one. */
 uint64_t heartbeat_disk_ns(const struct heartbeat *h);
 /*

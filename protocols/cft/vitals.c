@@ -173,6 +173,18 @@ peers_faster(const struct vitals *v, uint64_t latency_ns)
 	return latency_ns > me->config.view_timeout_ns / SLOW_PART ? faster : 0;
 }
 
+/* A write that was only slow raises the mean. That excuses later ones, unless others do better. */
+bool
+vitals_disk_hangs(const struct vitals *v)
+{
+	const struct member *me = v->me;
+	if (v->lag.busy_ns == 0)
+		return false;
+	bool excused = quorum_count(peers_faster(v, v->disk_ns)) < me->quorum;
+	uint64_t usual_ns = excused ? SLOW_FACTOR * v->disk_ns : 0;
+	return me->now_ns - v->lag.busy_ns > SLOW_TIMEOUTS * me->config.view_timeout_ns + usual_ns;
+}
+
 /* The leader's journal limits the whole service, so it resigns if a majority would do better. */
 static replica_set
 disk_judge(struct vitals *v, uint64_t latency_ns, bool leads)

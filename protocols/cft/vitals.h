@@ -88,6 +88,8 @@ replica_set vitals_take(
 uint64_t vitals_alive_ns(const struct vitals *v, uint64_t heard_ns);
 /* Is the own disk so slow that a leader should compare it with the others', by vitals_ask()? */
 bool vitals_disk_is_slow(const struct vitals *v);
+/* Is a write long overdue? It needs vitals_disk_watch(). */
+bool vitals_disk_hangs(const struct vitals *v);
 /* How long a write here and a durable answer of a majority take; 0: no majority answers probes. */
 uint64_t vitals_latency_ns(const struct vitals *v);
 /* Has `replica` long ignored probes that a majority answers? Only time after `since_ns` counts. */

@@ -70,6 +70,7 @@ fastpaxos_choose(struct vr *r, struct log_source *source)
 {
 	const struct arrival_logs logs = specpaxos_choose_exact(r, source);
 	uint64_t end = min_u64(logs.longest, source->start + specpaxos_of(r)->tentative_max);
+	r->take.voters = logs.members;
 	if (set_has(logs.members, r->me.config.self))
 		fastpaxos_votes_write(r, (uint8_t *)specpaxos_words(r, r->me.config.self));
 	for (uint64_t seq = source->start + 1; seq <= end && RULE(VR_SHARED_LOST); seq++) {

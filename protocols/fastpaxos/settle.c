@@ -341,7 +341,11 @@ fastpaxos_on_stall(struct vr *r, struct outbox *out)
 	r->gap.end = 0;
 	f->waiting_ns = r->me.now_ns;
 	vr_view_on_heard(r, f->top);
-	if (pick(r, ballot_of(r, r->log.last + 1)))
+	struct ballot *b = ballot_of(r, r->log.last + 1);
+	/* The voters of a pick may have died with its request. It is not proposed yet. */
+	if (b != NULL && b->picked && !b->chosen)
+		b->picked = false;
+	else if (pick(r, b))
 		return;
 	f->asked = f->top;
 	f->voted = r->log.last; /* a busy engine may have dropped its own votes, too */

@@ -77,7 +77,10 @@ struct sequenced {
 	uint64_t life;	       /* of this view's sequencer; 0: not known yet */
 	uint64_t sequencer;    /* its index */
 	uint64_t sequencer_ns; /* when it last showed that it hears others */
-	bool asked;	       /* the leader has asked it for a session */
+	uint64_t asked_ns;     /* when the leader first asked it for a session; 0: it has not */
+	uint64_t opened;       /* 1 + the last view in which this replica got one */
+	uint64_t stale_ns;     /* when a TICK of a past view last came */
+	bool slow;	       /* a session has come after its view, and no prompt one since */
 	bool announced;	       /* the leader has told its followers of `life` */
 	uint64_t synced;       /* the end of the log in the leader's last SYNC */
 	uint64_t synced_ns;
@@ -135,6 +138,8 @@ bool sequenced_on_stamp(struct vr *r, const struct event *event, struct outbox *
 /* Sends a SESSION, in which it sets `life` and `more`. */
 void sequenced_order(
     const struct vr *r, replica_set to, struct sequencer_order order, struct outbox *out);
+/* When a new leader gives up its view, since others may reach a sequencer that it does not. */
+uint64_t sequenced_session_ns(const struct vr *r);
 /* A REQUEST that has come without a sequencer. */
 void sequenced_on_request(struct vr *r, const struct message *m, struct outbox *out);
 /* For the hooks of these names. */
@@ -335,6 +340,7 @@ sequenced_reply(
 /* The beginning of a table. */
 #define SEQUENCED_TIMERS(ROW) \
 	ROW(vitals_deadline(&r->vitals), vitals_ask(&r->vitals, out)) \
+	ROW(sequenced_session_ns(r), vr_view_give_up(r, out)) \
 	ROW(sequenced_review_ns(r), sequenced_review(r)) \
 	ROW(WHEN(sequenced_commit_is_seen(r)), sequenced_commit_note(r)) \
 	ROW(sequenced_tell_ns(r), sequenced_tell(r, out)) \

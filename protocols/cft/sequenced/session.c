@@ -2,6 +2,8 @@
 /* A replica's dealings with its sequencer. See sequenced.h. One core. */
 #include "protocols/cft/sequenced/sequenced.h"
 
+enum { SESSION_TIMEOUTS = 5 }; /* that a new leader waits for a sequencer, beside a round trip */
+
 /* ---- stamps ------------------------------------------------------------------------ */
 
 /* Each replica judges requests by its own MAC; one that is bad here counts as lost. */
@@ -10,8 +12,8 @@ sequenced_screen(const struct vr *r, const struct message *m, struct claims *cla
 {
 	const struct message_header *h = m->header;
 	uint32_t replicas = r->me.config.replicas_count;
-	if (h->proof != PROOF_NONE || h->view < r->me.view || h->sender < replicas ||
-	    h->sender >= replicas + r->me.config.sequencers_count)
+	if (h->proof != PROOF_NONE || (h->view < r->me.view && h->type != MESSAGE_TICK) ||
+	    h->sender < replicas || h->sender >= replicas + r->me.config.sequencers_count)
 		return VERDICT_DROP;
 	if (h->type == MESSAGE_TICK)
 		return m->body_size == 0 ? VERDICT_STEP : VERDICT_DROP;
@@ -35,12 +37,25 @@ probe_answer(struct vr *r, const struct event *event, struct outbox *out)
 	out->sends[out->sends_count - 1].flags |= SEND_FREE;
 }
 
+/* The session of a view that this replica has led, and has left without one. */
+static bool
+session_is_late(const struct vr *r, uint64_t view)
+{
+	return view >= sequenced_of(r)->opened &&
+	       bft_primary(&r->me.config, r->me.config.instance, view) == r->me.config.self;
+}
+
 bool
 sequenced_on_stamp(struct vr *r, const struct event *event, struct outbox *out)
 {
 	const struct message_header *h = event->message->header;
 	const struct sequencer_stamp *stamp = (const void *)h->digest;
 	struct sequenced *s = sequenced_of(r);
+	if (h->view < r->me.view) {
+		s->slow |= session_is_late(r, h->view);
+		s->stale_ns = r->me.now_ns;
+		return false;
+	}
 	probe_answer(r, event, out);
 	r->stamp_ns = r->me.now_ns;
 	bool needs_session = s->life == 0 && vr_leads(r);
@@ -58,6 +73,8 @@ sequenced_on_stamp(struct vr *r, const struct event *event, struct outbox *out)
 		requests_requeue(&r->requests);
 	if (needs_session) {
 		s->life = stamp->life;
+		s->opened = h->view + 1;
+		s->slow &= r->me.now_ns - s->asked_ns > r->me.config.view_timeout_ns;
 		s->sequencer = h->sender - r->me.config.replicas_count;
 		VR_HOOK(r->hooks.journal_view, r, out);
 		vr_view_advance(r, out);
@@ -103,11 +120,24 @@ sequenced_may_begin(struct vr *r, struct outbox *out)
 		sequenced_relays_repeat(r);
 		return true;
 	}
-	bool again = sequenced_of(r)->asked;
+	bool again = sequenced_of(r)->asked_ns != 0;
 	sequenced_order(r, again ? sequencers_all(&r->me.config) : sequenced_sequencer(r),
 	    (struct sequencer_order){0}, out);
-	sequenced_of(r)->asked = true;
+	if (!again)
+		sequenced_of(r)->asked_ns = max_u64(r->me.now_ns, 1);
 	return false;
+}
+
+/* A sequencer that has proved slow is awaited for as long as it is heard at all. */
+uint64_t
+sequenced_session_ns(const struct vr *r)
+{
+	const struct sequenced *s = sequenced_of(r);
+	if (s->life != 0 || s->asked_ns == 0 || r->active || r->lost)
+		return TIME_NEVER;
+	uint64_t since_ns = max_u64(s->asked_ns, s->slow ? s->stale_ns : 0);
+	return max_u64(since_ns, r->woken_ns) + r->vitals.gap_ns + r->me.config.round_trip_ns +
+	       SESSION_TIMEOUTS * r->me.config.view_timeout_ns;
 }
 
 /* The next sequencer is asked first, for the last one may be why the view has failed. */
@@ -115,7 +145,7 @@ void
 sequenced_on_leave(struct vr *r)
 {
 	sequenced_of(r)->life = 0;
-	sequenced_of(r)->asked = false;
+	sequenced_of(r)->asked_ns = 0;
 	sequenced_of(r)->sequencer++;
 }
 

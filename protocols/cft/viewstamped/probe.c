@@ -72,13 +72,21 @@ vr_probe_sequencer_judge(struct vr *r)
 	    r->backoff.doublings == 0 ? r->me.now_ns : 0);
 }
 
+/* A leader alone knows that its sequencer is silent, while followers may still hear that. */
+static bool
+sequencer_is_lost(const struct vr *r)
+{
+	return r->hooks.sequenced && vr_leads(r) && r->wanted > r->me.view &&
+	       vr_probe_alive_ns(r) <= r->me.now_ns;
+}
+
 static bool
 is_fit(const struct vr *r)
 {
 	uint32_t reached = 1;
 	for (uint32_t i = 0; i < r->me.config.replicas_count; i++)
 		reached += trusted_ns(r, r->vitals.peers[i].answered_ns) > r->me.now_ns;
-	return !r->lost && !r->apply.moving &&
+	return !r->lost && !r->apply.moving && !sequencer_is_lost(r) &&
 	       (r->backoff.doublings == 0 || reached >= r->me.quorum);
 }
 
@@ -114,8 +122,10 @@ vr_probe_on_message(struct vr *r, const struct event *event, struct outbox *out)
 	bool outdated =
 	    probe.value != 0 && probe.value <= r->me.view && r->active && !vr_leads(r) &&
 	    bft_primary(&r->me.config, r->me.config.instance, probe.value - 1) == r->me.config.self;
-	const struct vitals_role role = {
-	    .leads = r->active && vr_leads(r), .fit = is_fit(r) && !outdated};
+	bool hangs = vitals_disk_hangs(&r->vitals);
+	const struct vitals_role role = {.leads = r->active && vr_leads(r),
+	    .fit = is_fit(r) && !outdated && !hangs,
+	    .abstains = hangs};
 	switch (probe.kind) {
 	case PROBE_KEPT:
 		if (probe.value == r->apply.fetching) {
@@ -146,20 +156,33 @@ vr_probe_on_message(struct vr *r, const struct event *event, struct outbox *out)
 	}
 }
 
+/* Those that are silent, have a hung disk, or a new life, which erases their DO-VIEW-CHANGE. */
+static uint32_t
+gone_count(const struct vr *r, replica_set replicas)
+{
+	uint32_t count = 0;
+	for (replica_set left = replicas & member_others(&r->me); left != 0; left &= left - 1) {
+		uint32_t i = set_first(left);
+		count += r->peers[i].change.view != r->me.view || r->vitals.peers[i].abstains ||
+			 alive_ns(r, r->vitals.peers[i].answered_ns) <= r->me.now_ns;
+	}
+	return count;
+}
+
 /*
- * A new primary cannot begin if the replica whose log it chose does not answer, or has lost its
- * memory. A new life erases that replica's DO-VIEW-CHANGE.
+ * A new primary cannot begin without the replica whose log it chose. An elected entry is held by
+ * more than half of a majority.
  */
 static bool
 source_is_gone(const struct vr *r)
 {
-	uint32_t source = r->take.from;
-	if (!r->take.active || !vr_leads(r) || source == r->me.config.self ||
-	    r->take.next > r->take.end || r->backoff.doublings == 0 ||
+	if (!r->take.active || !vr_leads(r) || r->take.next > r->take.end ||
+	    r->backoff.doublings == 0 ||
 	    r->me.now_ns - r->change_ns <= r->me.config.view_timeout_ns)
 		return false;
-	return r->peers[source].change.view != r->me.view ||
-	       alive_ns(r, r->vitals.peers[source].answered_ns) <= r->me.now_ns;
+	if (r->take.voters != 0 && r->take.next > r->take.start)
+		return 2 * gone_count(r, r->take.voters) > r->me.quorum;
+	return gone_count(r, replica_bit(r->take.from)) != 0;
 }
 
 void
@@ -222,6 +245,8 @@ vr_probe_tick(struct vr *r, struct outbox *out)
 	if ((r->tick % ASK_TICKS == 0 && (doubts || compares)) || (compares && !idle))
 		vitals_ask(&r->vitals, out);
 	vitals_disk_probe(&r->vitals, r->log.last + r->me.view, out);
+	/* A leader may be done with everything, while the news of it waits for its disk. */
+	idle &= !vr_leads(r) || !doubts || r->tick % ASK_TICKS != 0;
 	if (((doubts || slow) && !idle) || r->wanted > r->me.view || r->vitals.disk_pending > 1 ||
 	    r->vitals.lag.busy_ns != 0)
 		vitals_disk_watch(&r->vitals, out);

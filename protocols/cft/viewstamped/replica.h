@@ -159,7 +159,8 @@ struct vr {
 		uint64_t next; /* the first entry that is missing */
 		uint64_t first;
 		uint64_t end;
-		uint64_t start; /* see struct log_source */
+		uint64_t start;	    /* see struct log_source */
+		replica_set voters; /* hooks.choose may set it: what follows `start` is theirs */
 		uint64_t floor; /* hooks.keep may set it: what is missing below comes as a state */
 	} take;
 

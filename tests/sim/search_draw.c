@@ -799,6 +799,8 @@ long_ending_draw(struct drawer *d)
 		search_setback_ending(d);
 	else if (d->model->faults > 1 && !d->model->rotates && chance(d, 25))
 		search_orphan_ending(d);
+	else if (d->liars == 0 && chance(d, 6))
+		search_outage_ending(d);
 	else if (d->liars == 0 && chance(d, 3))
 		search_batches_ending(d);
 	else if (chance(d, 15))

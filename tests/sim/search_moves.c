@@ -7,6 +7,7 @@
 enum {
 	ROLLING_MAX = 8,
 	LEAPS_MAX = 40,
+	RETRY_TIMEOUTS = 7,	 /* within which each client asks again */
 	STEPS_OUTLASTED = 31,	 /* by any fault that a step ends */
 	TIMEOUTS_OUTLASTED = 12, /* by any other, and by the messages that it delays */
 	SECOND_US = 1000000,
@@ -269,6 +270,63 @@ search_disks_ending(struct drawer *d)
 	if (chance(d, 75))
 		add(d, (struct fault){.kind = FAULT_POWER,
 			   .from = chance(d, 70) ? ROLE_BACKUPS : one_of(d, d->replicas)});
+}
+
+static replica_set
+several_of(struct drawer *d, replica_set all, uint32_t count)
+{
+	replica_set chosen = 0;
+	while (set_count(chosen) < count)
+		chosen |= one_of(d, all & ~chosen);
+	return chosen;
+}
+
+/* Only f replicas get the next requests. A bare quorum hears of them, and then they die. */
+static void
+holders_lose(struct drawer *d)
+{
+	replica_set holders = several_of(d, d->replicas, d->model->faults);
+	replica_set away = several_of(d, d->replicas & ~holders, d->model->faults);
+	step_now(d, 3);
+	unheard_add(
+	    d, d->replicas & ~holders, sim_type_mask(d->model->leader_type) | FAULT_ORDERED);
+	add(d, (struct fault){.kind = FAULT_PARTITION, .from = away, .to = d->replicas & ~away});
+	wait_ns(d, RETRY_TIMEOUTS * d->timeout_ns);
+	if (chance(d, 50))
+		add(d,
+		    (struct fault){.kind = FAULT_LEAPS, .from = d->all, .amount = 1 + below(d, 4)});
+	wait_ns(d, d->timeout_ns / 2);
+	step_now(d, 1);
+	lasting_add(d, (struct fault){.kind = FAULT_CRASH, .from = holders});
+}
+
+void
+search_outage_ending(struct drawer *d)
+{
+	bool cut = d->sequencers != 0 && chance(d, 25);
+	search_earlier_faults_end(d);
+	step_now(d, 2);
+	unheard_add(d, d->replicas, sim_normal_case(d->sim) | FAULT_ORDERED);
+	if (cut)
+		add(d, (struct fault){
+			   .kind = FAULT_PARTITION, .from = d->sequencers, .to = d->replicas});
+	add(d, (struct fault){.kind = FAULT_LOAD, .amount = d->sim->options.clients});
+	add(d,
+	    (struct fault){.kind = FAULT_LEAPS, .from = d->all, .amount = LEAPS_MAX - below(d, 8)});
+	wait_for(d, CUE_TIME);
+	if (cut) {
+		lasting_add(
+		    d, (struct fault){
+			   .kind = FAULT_PARTITION, .from = ROLE_LEADER, .to = d->sequencers});
+	} else if (d->model->durable && chance(d, 50)) {
+		lasting_add(d, (struct fault){.kind = FAULT_SLOW_DISK,
+				   .from = ROLE_LEADER,
+				   .amount = OPEN_TIMEOUTS * d->timeout_ns});
+		/* This cuts no link. It tells the oracles not to wait for that replica. */
+		lasting_add(d, (struct fault){.kind = FAULT_ONE_WAY, .from = ROLE_LEADER});
+	} else {
+		holders_lose(d);
+	}
 }
 
 void

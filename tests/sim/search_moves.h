@@ -75,6 +75,8 @@ void search_setback_ending(struct drawer *d);
 void search_orphan_ending(struct drawer *d);
 /* Writes take several timeouts. Then the disks recover, backups restart, and the leader fails. */
 void search_disks_ending(struct drawer *d);
+/* Views fail until the timeout is long. Then the leader gets stuck, but still answers probes. */
+void search_outage_ending(struct drawer *d);
 /* Batches take several timeouts, while all other messages are quick. */
 void search_batches_ending(struct drawer *d);
 /* A replica leaves a view alone and forgets that. Liars remind it, and then the view fails. */

@@ -18,7 +18,7 @@ enum {
 	LOCAL_FACTOR = 2,      /* the leader's host may be so much slower than this one */
 	SAVED_FACTOR = 8,      /* a quick round earns at most so many times its wait */
 	ROUND_TURNS = 4,     /* requests per client in a round, beyond which the leader is unfair */
-	ROUND_TIMEOUTS = 64, /* nor may a round last longer, however large its batches are */
+	ROUND_TIMEOUTS = 64, /* for which a round earns time by the size of its batches */
 	SCORE_SLOW = 2,	     /* for a slow period; any other takes 1 off */
 	SCORE_LIMIT = 8,
 	PROVEN_MIN = 2, /* slow periods that show more than one delayed message */
@@ -167,7 +167,7 @@ watch_on_executed(struct watch *w, const struct executed *e, uint32_t size)
 	w->fairness.empty_count += size == 0 && stride > 1;
 	w->executing = !e->last;
 	w->executed_ns = me->now_ns;
-	if (!fairness_holds(&w->fairness, e, stride) || !e->last || round_is_overdue(w))
+	if (!fairness_holds(&w->fairness, e, stride) || !e->last)
 		return;
 	if (w->resume_ns == 0)
 		w->resume_ns = me->now_ns + 1;
@@ -175,7 +175,9 @@ watch_on_executed(struct watch *w, const struct executed *e, uint32_t size)
 	if (size == 0 && stride <= 1)
 		return;
 	uint32_t overlap = w->round.allowed_ns == 0 ? 1 : w->pipeline.depth;
-	w->round.allowed_ns += watch_latency_ns(w) / overlap + size_allowance_ns(&me->config, size);
+	w->round.allowed_ns += watch_latency_ns(w) / overlap;
+	if (!round_is_overdue(w))
+		w->round.allowed_ns += size_allowance_ns(&me->config, size);
 }
 
 void

@@ -136,8 +136,10 @@ sequenced_session_ns(const struct vr *r)
 	if (s->life != 0 || s->asked_ns == 0 || r->active || r->lost)
 		return TIME_NEVER;
 	uint64_t since_ns = max_u64(s->asked_ns, s->slow ? s->stale_ns : 0);
+	/* Its link may deliver in bursts. */
+	uint64_t timeouts = s->slow ? GAPS_TIMEOUTS_MAX + 1 : SESSION_TIMEOUTS;
 	return max_u64(since_ns, r->woken_ns) + r->vitals.gap_ns + r->me.config.round_trip_ns +
-	       SESSION_TIMEOUTS * r->me.config.view_timeout_ns;
+	       timeouts * r->me.config.view_timeout_ns;
 }
 
 /* The next sequencer is asked first, for the last one may be why the view has failed. */

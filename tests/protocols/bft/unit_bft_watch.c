@@ -21,6 +21,7 @@ static struct rig {
 	struct outbox out;
 	uint64_t envelopes[SENDS][ENVELOPE_SIZE / 8];
 } rig;
+static uint64_t network_ns; /* the round trip that the backup measures */
 
 static struct outbox *
 out_cleared(void)
@@ -79,13 +80,13 @@ execute(uint16_t client, uint32_t size)
 	    &(struct executed){.results = &result, .results_count = 1, .last = true}, size);
 }
 
-/* Peers answer at once, so the network excuses nothing. True: the backup complains. */
+/* True: the backup complains. */
 static bool
 tick(void)
 {
 	watch_on_step(&rig.watch, true, true);
 	watch_tick(&rig.watch, rig.me.now_ns, out_cleared());
-	rig.watch.measured = (struct round_trips){0};
+	rig.watch.measured = (struct round_trips){.network_ns = network_ns};
 	watch_deposes(&rig.watch, (struct watch_view){0}, out_cleared());
 	return rig.watch.complaints_ns[rig.me.config.self] != 0;
 }
@@ -133,10 +134,20 @@ rare_batches_buy_no_more(void)
 	CU_ASSERT(timeouts > 64 && timeouts <= 68);
 }
 
+static void
+a_long_queue_at_the_speed_of_the_network_is_no_fault(void)
+{
+	network_ns = TIMEOUT_NS / 4;
+	CU_ASSERT_EQUAL(complaint_timeouts(CLIENTS, TICKS - 2, 100), 0);
+	network_ns = 0;
+}
+
 static const struct unit_story stories[] = {
     {"small batches earn no patience", small_batches_earn_no_patience},
     {"large batches may take their time", large_batches_may_take_their_time},
     {"padding buys only one long round", padding_buys_only_one_long_round},
+    {"a long queue at the speed of the network is no fault",
+	a_long_queue_at_the_speed_of_the_network_is_no_fault},
     {"rare batches buy no more", rare_batches_buy_no_more},
 };
 

@@ -145,7 +145,8 @@ propose_on_request(struct chain *r, const struct message *m, struct outbox *out)
 	bool kept = pool->last != before && pool->last != 0;
 	if (!kept || to != own_bit(r))
 		return;
-	if (r->filled == 0 && is_suspect(r, view_next(r)))
+	/* Others have no reason to end an idle view that this replica alone has given up. */
+	if (r->filled == 0 && (is_suspect(r, view_next(r)) || r->given_up >= r->view))
 		outbox_relay(
 		    out, outbox_send(out, relay_targets(r)), pool_request(pool, pool->last - 1));
 }

@@ -46,6 +46,12 @@ next_is_untimely(const struct minbft *r)
 	return b != NULL && b->authentic && !b->timely;
 }
 
+static bool
+has_moved_on(const struct minbft *r, uint32_t who)
+{
+	return who != r->me.config.self && r->streams[who].at.change > r->said.change;
+}
+
 /* Who hears this replica and follows its views, according to the detector in force? */
 static replica_set
 linked_judge(struct minbft *r)
@@ -53,7 +59,8 @@ linked_judge(struct minbft *r)
 	replica_set linked = 0;
 	replica_set trusted = 0;
 	for (uint32_t i = 0; i < r->me.config.replicas_count; i++) {
-		if (minbft_budget_bars(r, i))
+		/* A replayed STATUS could hide that its sender has left. */
+		if (minbft_budget_bars(r, i) || has_moved_on(r, i))
 			continue;
 		if (i == r->me.config.self || minbft_is_recent(r, r->peers[i].linked_ns))
 			linked |= replica_bit(i);

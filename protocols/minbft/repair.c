@@ -39,7 +39,7 @@ minbft_repair_status(struct minbft *r, struct outbox *out)
 	struct status_body b = {
 	    .stable = r->stable.seq, .executed = r->executed, .wall_us = r->me.wall_us};
 	replica_set hears = 0;
-	bool votes = !r->silent && !minbft_order_abstains(r);
+	bool votes = !r->silent && !r->hangs && !minbft_order_abstains(r);
 	for (uint32_t i = 0; i < n && votes; i++) {
 		if (minbft_is_recent(r, r->peers[i].heard_ns))
 			hears |= replica_bit(i);
@@ -159,6 +159,10 @@ minbft_repair_tick(struct minbft *r, struct outbox *out)
 	r->tick++;
 	heartbeat_tick(&r->heartbeat,
 	    &(struct heartbeat_status){.recovering = r->silent, .progressed = moved}, out);
+	/* Behind a full journal it takes no requests. */
+	bool late = r->heartbeat.writing_ns != 0 ||
+		    requests_waited_ns(&r->requests) > r->me.config.view_timeout_ns;
+	r->hangs = late && heartbeat_disk_hangs(&r->heartbeat, out);
 	requests_look_again(&r->requests);
 	minbft_view_tick(r, out);
 	request_spread(r, stalled, out);

@@ -217,6 +217,7 @@ struct minbft {
 	uint64_t slots_count;
 	uint64_t ring_size;
 	uint32_t body_size_max;
+	bool hangs;  /* its disk; a STATUS need not wait for that, and so must tell */
 	bool silent; /* lost its counter's memory: it follows, and says nothing by it */
 
 	struct track said; /* own: with what is still on its way back */

@@ -206,29 +206,6 @@ is_linked(const struct neobft *r, uint32_t replica)
 					    leniency_trusts(&r->me, r->peers[replica].linked_ns));
 }
 
-/*
- * Is this other replica down, cut off in either direction, or recovering? One whose disk is slow or
- * hangs counts as down, too, unless there is no quorum without such replicas.
- */
-static bool
-is_unlinked(const struct neobft *r, uint64_t replica)
-{
-	uint64_t timeout_ns = r->me.config.view_timeout_ns;
-	replica_set linked = replica_bit(r->me.config.self);
-	replica_set prompt = linked;
-	for (uint32_t i = 0; i < r->me.config.replicas_count; i++) {
-		const struct peer *p = &r->peers[i];
-		if (!is_linked(r, i))
-			continue;
-		linked |= replica_bit(i);
-		if (p->lagged_ns == 0 || r->me.now_ns - p->lagged_ns > timeout_ns
-									   << BACKOFF_DOUBLINGS_MAX)
-			prompt |= replica_bit(i);
-	}
-	replica_set counted = quorum_count(prompt) >= r->me.quorum ? prompt : linked;
-	return (counted & replica_bit((uint32_t)replica)) == 0;
-}
-
 /* A slow disk is waited for, but not one that takes far longer than it ever has. */
 static bool
 disk_hangs(const struct neobft *r, const struct peer *p)
@@ -239,12 +216,44 @@ disk_hangs(const struct neobft *r, const struct peer *p)
 
 /* A replayed STATUS can feign a hanging disk until the next real one. */
 static bool
+counts_as_hung(const struct neobft *r, const struct peer *p)
+{
+	return disk_hangs(r, p) &&
+	       !(leniency_applies(&r->leniency) && leniency_trusts(&r->me, p->stuck_ns));
+}
+
+/*
+ * Is this other replica down, cut off in either direction, or recovering? One whose disk is slow or
+ * hangs counts as down, too, unless there is no quorum without such replicas.
+ */
+static bool
+is_unlinked(const struct neobft *r, uint64_t replica)
+{
+	uint64_t timeout_ns = r->me.config.view_timeout_ns;
+	replica_set linked = replica_bit(r->me.config.self);
+	replica_set writing = linked;
+	replica_set prompt = linked;
+	for (uint32_t i = 0; i < r->me.config.replicas_count; i++) {
+		const struct peer *p = &r->peers[i];
+		if (!is_linked(r, i))
+			continue;
+		linked |= replica_bit(i);
+		if (!counts_as_hung(r, p))
+			writing |= replica_bit(i);
+		if (p->lagged_ns == 0 || r->me.now_ns - p->lagged_ns > timeout_ns
+									   << BACKOFF_DOUBLINGS_MAX)
+			prompt |= replica_bit(i);
+	}
+	replica_set counted = quorum_count(writing) >= r->me.quorum ? writing : linked;
+	counted = quorum_count(prompt) >= r->me.quorum ? prompt : counted;
+	return (counted & replica_bit((uint32_t)replica)) == 0;
+}
+
+static bool
 may_take_part(const struct neobft *r, uint32_t replica)
 {
-	const struct peer *p = &r->peers[replica];
-	bool hangs = disk_hangs(r, p) &&
-		     !(leniency_applies(&r->leniency) && leniency_trusts(&r->me, p->stuck_ns));
-	return hangs ? !is_unlinked(r, replica) : is_linked(r, replica);
+	return counts_as_hung(r, &r->peers[replica]) ? !is_unlinked(r, replica)
+						     : is_linked(r, replica);
 }
 
 /*
@@ -316,7 +325,7 @@ offer_make(struct neobft *r)
 	bool choosing =
 	    neobft_leader_chooses_rank(r) && r->me.now_ns - r->change_ns < neobft_timeout_ns(r) / 2;
 	for (uint32_t i = 0; choosing && i < r->me.config.replicas_count; i++) {
-		if (is_linked(r, i) && !stand_counts(r, &r->peers[i].stand))
+		if (may_take_part(r, i) && !stand_counts(r, &r->peers[i].stand))
 			return;
 	}
 	bool waited = r->me.now_ns - r->quorum_ns >= neobft_timeout_ns(r) / GRACE_PART;

@@ -305,7 +305,10 @@ search_outage_ending(struct drawer *d)
 {
 	bool cut = d->sequencers != 0 && chance(d, 25);
 	search_earlier_faults_end(d);
-	step_now(d, 2);
+	bool hangs = !cut && d->model->durable && chance(d, 50);
+	/* A write that a leap has prolonged would excuse the hung one, until another is timed. */
+	bool waits = hangs && d->model->byzantine;
+	step_now(d, 2 + waits);
 	unheard_add(d, d->replicas, sim_normal_case(d->sim) | FAULT_ORDERED);
 	if (cut)
 		add(d, (struct fault){
@@ -318,7 +321,9 @@ search_outage_ending(struct drawer *d)
 		lasting_add(
 		    d, (struct fault){
 			   .kind = FAULT_PARTITION, .from = ROLE_LEADER, .to = d->sequencers});
-	} else if (d->model->durable && chance(d, 50)) {
+	} else if (hangs) {
+		if (waits)
+			wait_ns(d, 3 * d->timeout_ns);
 		lasting_add(d, (struct fault){.kind = FAULT_SLOW_DISK,
 				   .from = ROLE_LEADER,
 				   .amount = OPEN_TIMEOUTS * d->timeout_ns});

@@ -52,7 +52,7 @@ backup_open(uint16_t clients)
 	    .batch_size_max = PADDED_SIZE,
 	};
 	void *memory = aligned_alloc(64, requests_size(&config));
-	CU_ASSERT_PTR_NOT_NULL_FATAL(memory);
+	check(memory != NULL);
 	memset(memory, 0, requests_size(&config));
 	memset(&rig, 0, sizeof(rig));
 	member_init(&rig.me, &config);

@@ -17,6 +17,8 @@ enum {
 	NUMBER_SHIFT = 8,
 	BEATS_PER_TIMEOUT = 4,
 	SILENCE_TIMEOUTS = 2, /* view timeouts after which a replica counts as dead */
+	PROBE_OF_LAG = 1,     /* `view` of a message to oneself that follows no record of its own */
+	LAG_DECAY = 8,
 	SILENCE_WRITES = 4, /* and own writes on top: its heartbeats may wait for a disk as slow */
 	TICKS_PER_PROBE = 16, /* while the disk is fast */
 	RARE_PART = 8,	      /* of the view timeout: a long gap between ticks with progress */
@@ -200,6 +202,12 @@ heartbeat_on_message(
 {
 	const struct message_header *header = m->header;
 	replica_set bit = replica_bit(header->sender);
+	if (m->own && header->view == PROBE_OF_LAG) {
+		disk_lag_on_probe(&h->lag, header->seq);
+		h->lagged_ns =
+		    max_u64(h->me->now_ns - header->seq, h->lagged_ns - h->lagged_ns / LAG_DECAY);
+		return;
+	}
 	if (m->own) {
 		if (h->writing_ns != 0 && header->seq >= h->writing_ns)
 			disk_sample(h, h->me->now_ns - header->seq);
@@ -256,9 +264,14 @@ bool
 heartbeat_disk_hangs(struct heartbeat *h, struct outbox *out)
 {
 	const struct member *me = h->me;
-	if (me->config.durable && me->now_ns - h->sampled_ns >= me->config.view_timeout_ns)
-		disk_probe(h, out);
-	return heartbeat_disk_ns(h) > silence_explained_ns(h, h->disk_ns[me->config.self]);
+	if (disk_lag_probe_is_due(&h->lag, me)) {
+		struct word word = {.type = h->type, .view = PROBE_OF_LAG, .seq = me->now_ns};
+		member_say(me, replica_bit(me->config.self), &word, out);
+		out->sends[out->sends_count - 1].flags |= SEND_SYNCED;
+	}
+	return me->config.durable &&
+	       max_u64(me->now_ns - h->lag.busy_ns, heartbeat_disk_ns(h)) >
+		   silence_explained_ns(h, max_u64(h->disk_ns[me->config.self], h->lagged_ns));
 }
 
 uint64_t

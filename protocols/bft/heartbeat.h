@@ -45,6 +45,8 @@ struct heartbeat {
 	uint64_t progress_ns; /* the last of them */
 	uint64_t rare_ticks;  /* those in a row that followed a long gap */
 	uint64_t probed_ns;   /* the start of the disk probe under way; 0: there is none */
+	struct disk_lag lag;  /* of heartbeat_disk_hangs() */
+	uint64_t lagged_ns;   /* the longest that its probe has lately taken */
 	uint64_t writing_ns;  /* the start of the first probe since the last sample; 0: none */
 	uint64_t sampled_ns;  /* when the last probe came back */
 	uint64_t number;      /* of the last own heartbeat */
@@ -87,7 +89,7 @@ bool heartbeat_on_resignation(struct heartbeat *h, const struct message *m, uint
 void heartbeat_resign(struct heartbeat *h, uint64_t view, struct outbox *out);
 /* Call twice per view timeout or more often. At most two sends. */
 void heartbeat_tick(struct heartbeat *h, const struct heartbeat_status *status, struct outbox *out);
-/* Times the own disk once per timeout, by one send. True: a write is long overdue. */
+/* Times the pending writes, by one send and no write of its own. True: one is long overdue. */
 bool heartbeat_disk_hangs(struct heartbeat *h, struct outbox *out);
 /* The latency of this replica's disk; 0 without one. */
 uint64_t heartbeat_disk_ns(const struct heartbeat *h);

@@ -25,8 +25,9 @@ static void
 status_send(struct autobahn *r, struct outbox *out)
 {
 	bool resigns = r->me.now_ns < r->resigned_ns || is_deaf(r, LENIENCY_TIMEOUTS);
-	/* A STATUS waits for no disk, so it would hide one that hangs. */
-	bool hangs = r->starved && heartbeat_disk_hangs(&r->heartbeat, out);
+	/* A STATUS waits for no disk, so it would hide one that hangs, and holds up a COMMIT. */
+	bool late = r->starved || r->heartbeat.writing_ns != 0;
+	bool hangs = late && heartbeat_disk_hangs(&r->heartbeat, out);
 	uint64_t hasty = is_deaf(r, 2) || hangs ? RESIGNS_HASTILY : 0;
 	const struct autobahn_status status = {.committed = r->committed,
 	    .stable = r->checkpoints.stable,

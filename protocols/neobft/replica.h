@@ -342,6 +342,8 @@ uint64_t neobft_slots_count(const struct protocol_config *config);
 /* ---- source.c ------------------------------------------------------------------- */
 
 void neobft_source_on_tick(struct neobft *r, const struct message_header *h, struct outbox *out);
+/* Input may wait for a slow disk, so another node's silence counts only up to this time. */
+uint64_t neobft_read_ns(const struct neobft *r);
 /* Once per tick: sends the PINGs that are due. */
 void neobft_source_ping(struct neobft *r, struct outbox *out);
 /* Has it both sent and received lately? */

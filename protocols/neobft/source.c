@@ -125,6 +125,12 @@ neobft_source_ping(struct neobft *r, struct outbox *out)
 	}
 }
 
+uint64_t
+neobft_read_ns(const struct neobft *r)
+{
+	return disk_lag_is_long(&r->lag, &r->me) ? r->lag.busy_ns : r->me.now_ns;
+}
+
 bool
 neobft_source_is_timely(const struct neobft *r, const struct source *s)
 {
@@ -132,8 +138,8 @@ neobft_source_is_timely(const struct neobft *r, const struct source *s)
 	    r->backoff.doublings < SILENCE_DOUBLINGS ? r->backoff.doublings : SILENCE_DOUBLINGS;
 	uint64_t silence_ns = (r->me.config.view_timeout_ns << doublings) + gaps_ns(&s->gaps);
 	uint64_t unanswered_ns = UNANSWERED_FACTOR * silence_ns + gaps_ns(&s->answer_gaps);
-	return s->life != 0 && r->me.now_ns - s->heard_ns <= silence_ns &&
-	       (r->me.now_ns - s->answered_ns <= unanswered_ns || !RULE(NEOBFT_DEAF_KEPT));
+	return s->life != 0 && neobft_read_ns(r) <= s->heard_ns + silence_ns &&
+	       (neobft_read_ns(r) <= s->answered_ns + unanswered_ns || !RULE(NEOBFT_DEAF_KEPT));
 }
 
 bool

@@ -193,9 +193,10 @@ end_choose(const struct neobft *r)
 static bool
 is_timely(const struct neobft *r, uint32_t replica)
 {
+	const struct peer *p = &r->peers[replica];
 	return replica == r->me.config.self ||
-	       r->me.now_ns - r->peers[replica].linked_ns <=
-		   2 * r->me.config.view_timeout_ns + gaps_ns(&r->peers[replica].gaps);
+	       neobft_read_ns(r) <=
+		   p->linked_ns + 2 * r->me.config.view_timeout_ns + gaps_ns(&p->gaps);
 }
 
 /* A replica with a slow disk counts for a quorum: a prompt liar need not stand in for it. */
@@ -211,7 +212,7 @@ static bool
 disk_hangs(const struct neobft *r, const struct peer *p)
 {
 	uint64_t limit_ns = 2 * r->me.config.view_timeout_ns + 4 * p->write_ns;
-	return p->stuck_ns != 0 && r->me.now_ns - p->stuck_ns > limit_ns;
+	return p->stuck_ns != 0 && neobft_read_ns(r) > p->stuck_ns + limit_ns;
 }
 
 /* A replayed STATUS can feign a hanging disk until the next real one. */

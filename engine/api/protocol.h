@@ -166,6 +166,8 @@ struct event {
 		struct executed executed;
 		struct moved moved;
 		struct submit submit;
+		uint64_t
+		    transferred; /* TIMEOUT: grows while a state transfer advances; 0: unknown */
 	};
 };
 

@@ -671,6 +671,8 @@ timers_run(struct shard *s)
 	    .paused_ns = s->paused_ns,
 	    .frontier = s->frontier,
 	};
+	if (s->transferred != NULL)
+		event.transferred = __atomic_load_n(s->transferred, __ATOMIC_RELAXED);
 	uint32_t steps = 0;
 	bool catches_up = s->late_bursts == SHARD_LATE_BURSTS;
 	uint32_t most = catches_up ? SHARD_TIMEOUTS_LATE_MAX : SHARD_TIMEOUTS_MAX;

@@ -140,7 +140,8 @@ struct shard {
 	uint32_t held_ms;   /* likewise */
 	uint64_t paused_ns; /* likewise */
 	uint64_t frontier;
-	uint64_t distance_due_ns; /* its next update */
+	const uint64_t *transferred; /* optional: see struct event. Another core may write it */
+	uint64_t distance_due_ns;    /* its next update */
 	struct shard_config config;
 	struct message_scope scope;
 	struct stamp stamp;

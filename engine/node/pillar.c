@@ -78,6 +78,8 @@ pillar_open(struct pillar *p, const struct pillar_config *config)
 		return -ENOMEM;
 	}
 	p->shard->frontier = p->told;
+	if (config->replica != NULL)
+		p->shard->transferred = &config->replica->transfer.advances;
 	p->shard->outbox.keep = durable ? shard.io.keep : NULL;
 	p->shard->outbox.progress = durable ? shard.io.progress : NULL;
 	p->shard->outbox.keeper = shard.io.self;

@@ -70,6 +70,8 @@ shard_make(struct replica *r, const struct replica_config *config)
 	r->answers.shard = r->shard;
 	r->answers.links = config->links;
 	r->answers.links_count = alone ? 0 : config->pillars_count;
+	if (r->shard != NULL)
+		r->shard->transferred = &r->transfer.advances;
 	return r->shard != NULL;
 }
 

@@ -16,7 +16,7 @@ target_set(struct transfer *t, uint64_t now_ns, uint64_t position, const uint8_t
 {
 	state_transfer_begin(t->state, position, root32);
 	t->stay.begun_ns = now_ns;
-	t->stay.progress_ns = now_ns;
+	transfer_advance(t, now_ns);
 	t->stay.gone = 0;
 	t->stay.next = 0;
 	t->active = true;

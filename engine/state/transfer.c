@@ -406,7 +406,7 @@ on_pipelined(struct transfer *t, uint64_t now_ns, const struct message *m)
 		pipeline_close(s);
 	} else if (waiting != fetch->waiting) {
 		pipeline_receive(s, now_ns, number, fetch->waiting & ~waiting);
-		t->stay.progress_ns = now_ns;
+		transfer_advance(t, now_ns);
 	}
 }
 
@@ -442,7 +442,7 @@ on_blocks(struct transfer *t, uint64_t now_ns, const struct message *m)
 	if (ask->waiting != before) {
 		ask_pleased(t, now_ns, ask);
 		if (needed)
-			t->stay.progress_ns = now_ns;
+			transfer_advance(t, now_ns);
 	}
 	if (ask->waiting == 0) {
 		t->asked_count--;

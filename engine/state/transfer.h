@@ -218,6 +218,7 @@ struct transfer {
 	uint32_t queued_count;
 	uint32_t faults;     /* f */
 	replica_set holders; /* mask of the peers for which a checkpoint is held */
+	uint64_t advances;   /* targets and useful answers so far. Other cores read it */
 	struct transfer_stay stay;
 	struct transfer_counters counters;
 	struct transfer_ask asks[TRANSFER_PEERS_MAX];
@@ -259,6 +260,14 @@ void transfer_step(struct transfer *t, uint64_t now_ns, const struct message *m)
  * progress may end at its earlier target instead: see t->position.
  */
 void transfer_begin(struct transfer *t, uint64_t now_ns, uint64_t position, const uint8_t *root32);
+
+/* A target is set, or blocks of it have come. */
+static inline void
+transfer_advance(struct transfer *t, uint64_t now_ns)
+{
+	t->stay.progress_ns = now_ns;
+	__atomic_store_n(&t->advances, t->advances + 1, __ATOMIC_RELAXED);
+}
 
 /* Everything is there. transfer_end() then makes the state that of the target. */
 static inline bool

@@ -79,14 +79,16 @@ vitals_disk_probe(struct vitals *v, uint64_t written, struct outbox *out)
 	disk_probe_send(v, out);
 }
 
+bool
+vitals_disk_is_stale(const struct vitals *v)
+{
+	return v->disk_ns > v->me->config.view_timeout_ns / REMEASURE_PART &&
+	       v->disk_due_ns <= v->me->now_ns;
+}
+
 void
 vitals_disk_remeasure(struct vitals *v, struct outbox *out)
 {
-	const struct member *me = v->me;
-	if (v->disk_ns <= me->config.view_timeout_ns / REMEASURE_PART ||
-	    v->disk_due_ns > me->now_ns)
-		return;
-	member_keep(me, &(struct word){.type = v->type}, &(struct kept){.lazily = true}, out);
 	v->disk_replaced = true;
 	disk_probe_send(v, out);
 }

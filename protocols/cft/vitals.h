@@ -71,9 +71,11 @@ void vitals_ask(struct vitals *v, struct outbox *out);
 /* Times the journal's pending writes, if `written` has changed. Call it once a tick. */
 void vitals_disk_probe(struct vitals *v, uint64_t written, struct outbox *out);
 /*
- * Replaces a high mean by the latency of a new write, since the disk may have recovered while
- * nothing was written. Call it after vitals_disk_probe(), while the latency prolongs a wait.
+ * Is the mean high, though the disk may have recovered while nothing was written? Ask after
+ * vitals_disk_probe(), while the latency prolongs a wait.
  */
+bool vitals_disk_is_stale(const struct vitals *v);
+/* Replaces the mean by the latency of a record that the caller has just written. */
 void vitals_disk_remeasure(struct vitals *v, struct outbox *out);
 /* Keeps `lag` current. Call it once a tick while the disk may be slow. */
 void vitals_disk_watch(struct vitals *v, struct outbox *out);

@@ -71,6 +71,7 @@ apply_fetch(struct apply *a, uint64_t seq, const uint8_t *state32, struct outbox
 	apply_transfer(seq, state32, out)->forward = a->bookmark != NULL;
 	a->moving = true;
 	a->fetching = seq;
+	a->transferred_ns = a->me->now_ns;
 }
 
 void

@@ -38,9 +38,11 @@ struct apply {
 	uint64_t stable;     /* the checkpoint that the journal builds on */
 	uint64_t checkpoint; /* the newest one */
 	uint8_t checkpoint32[32];
-	bool moving;	   /* EVENT_STATE is awaited, and nothing is delivered */
-	bool opening_gone; /* the epoch's opening state is neither here nor at some peer */
-	uint64_t fetching; /* the checkpoint of the last apply_fetch() */
+	bool moving;		 /* EVENT_STATE is awaited, and nothing is delivered */
+	bool opening_gone;	 /* the epoch's opening state is neither here nor at some peer */
+	uint64_t fetching;	 /* the checkpoint of the last apply_fetch() */
+	uint64_t transferred;	 /* as in struct event */
+	uint64_t transferred_ns; /* when that last grew, or a transfer was asked for */
 	struct apply_pace pace;
 	union apply_bookmark *bookmark; /* optional, the owner's: of the checkpoint under way */
 };
@@ -99,6 +101,24 @@ void apply_requeue(const struct apply *a, const struct log *log, struct requests
 
 /* Begins or redirects a state transfer. Fetching the own `checkpoint` cancels one. */
 void apply_fetch(struct apply *a, uint64_t seq, const uint8_t *state32, struct outbox *out);
+
+/* On EVENT_TIMEOUT. */
+static inline void
+apply_transfer_follow(struct apply *a, const struct event *event)
+{
+	if (event->transferred > a->transferred) {
+		a->transferred = event->transferred;
+		a->transferred_ns = a->me->now_ns;
+	}
+}
+
+/* How long a transfer has got no block. Its source may still answer with short messages. */
+static inline uint64_t
+apply_transfer_idle_ns(const struct apply *a)
+{
+	return a->moving && a->transferred != 0 ? a->me->now_ns - a->transferred_ns : 0;
+}
+
 /* EVENT_STATE. The new state is `stable` unless it is the result of a rollback. */
 void apply_moved(struct apply *a, const struct moved *moved, bool stable);
 

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Terms and elections (3.3, 3.4), with pre-vote (9.6) and check-quorum (6.2). See replica.h. */
+#include "protocols/common/siblings.h"
 #include "protocols/raft/replica.h"
 
 enum {
@@ -8,6 +9,7 @@ enum {
 	STALL_PART = 4,		   /* of the timeout: the most that an own stall counts for */
 	LATE_PART = 4,		   /* of the timeout: pre-votes that take longer are late */
 	PRE_VOTE_TIMEOUTS = 16,	   /* the longest that a pre-vote counts */
+	RELAY_TIMEOUTS = 3,	   /* in which a lost relay is repeated, also through others */
 };
 
 static void campaign(struct raft *r, enum raft_role role, struct outbox *out);
@@ -147,6 +149,50 @@ votes_request(const struct raft *r, struct outbox *out)
 	raft_send(r, member_others(&r->me), request, out);
 }
 
+void
+raft_frontier_follow(struct raft *r, uint64_t frontier)
+{
+	struct raft_following *f = &r->following;
+	if (f->owed <= r->log.committed &&
+	    r->log.committed < siblings_slot_owed(&r->me, frontier, r->apply.executed)) {
+		f->owed = r->log.committed + 1;
+		f->owed_ns = r->me.now_ns;
+	}
+}
+
+/* A request in a queue that moves is not waiting in vain, until every client has had two turns. */
+static uint64_t
+request_due_ns(const struct raft *r)
+{
+	const struct requests *q = &r->requests;
+	if (r->log.committed - r->following.head_index > UINT64_C(2) * r->me.config.slots_count)
+		return q->head_ns;
+	return max_u64(q->head_ns, max_u64(q->served_ns[false], q->served_ns[true]));
+}
+
+/* How long a request or a sibling instance has waited for the present leader. */
+static uint64_t
+starved_ns(const struct raft *r)
+{
+	uint64_t since_ns = r->requests.pool.count > 0 ? request_due_ns(r) : r->me.now_ns;
+	if (r->following.owed > r->log.committed)
+		since_ns = min_u64(since_ns, r->following.owed_ns);
+	if (r->recovering || r->apply.moving)
+		return 0;
+	return r->me.now_ns - max_u64(since_ns, r->following.since_ns);
+}
+
+/* Heartbeats and probes are short, and may still flow when requests and entries are lost. */
+static bool
+leader_is_deaf(const struct raft *r, uint64_t latency_ns)
+{
+	uint64_t wait_ns = RELAY_TIMEOUTS * r->me.config.view_timeout_ns +
+			   backoff_timeout_ns(&r->backoff, &r->me) +
+			   LATENCIES_PER_TIMEOUT * latency_ns;
+	return starved_ns(r) > wait_ns ||
+	       vitals_is_deaf(&r->vitals, r->leader, r->following.since_ns);
+}
+
 /*
  * Raft needs a timeout well above the time of a broadcast (3.9). Each new term doubles it, but only
  * as far as the measured network and disks explain, so it is short again after an outage.
@@ -171,10 +217,15 @@ raft_election_tick(struct raft *r, struct outbox *out)
 		r->supporters = raft_self(r);
 	if (r->tick % RAFT_RESEND_TICKS != 0)
 		return;
+	if (r->following.head_ns != r->requests.head_ns) {
+		r->following.head_ns = r->requests.head_ns;
+		r->following.head_index = r->log.committed;
+	}
 	/* A deaf leader cannot learn that the disks are fast again, so its check-quorum is late. */
-	r->following.unheard = r->leader != RAFT_NOBODY && r->role != RAFT_LEADER &&
-			       vitals_is_deaf(&r->vitals, r->leader, r->following.since_ns);
-	if (r->backoff.doublings > 0 || r->following.unheard || r->following.probed)
+	r->following.unheard =
+	    r->leader != RAFT_NOBODY && r->role != RAFT_LEADER && leader_is_deaf(r, latency_ns);
+	if (r->backoff.doublings > 0 || r->following.unheard || r->following.probed ||
+	    starved_ns(r) > r->me.config.view_timeout_ns)
 		vitals_ask(&r->vitals, out);
 	r->following.probed = false;
 	if (r->role == RAFT_PRE_CANDIDATE || r->role == RAFT_CANDIDATE)

@@ -178,8 +178,12 @@ on_tick(struct raft *r, struct outbox *out)
 	    (r->role == RAFT_LEADER || !requests_spread(&r->requests, out)))
 		requests_remind(&r->requests, raft_leader_bit(r), out);
 	vitals_disk_probe(&r->vitals, r->log.last + r->me.view, out);
-	if (r->me.now_ns - r->heard_ns >= r->me.config.view_timeout_ns / 2)
+	if (r->me.now_ns - r->heard_ns >= r->me.config.view_timeout_ns / 2 &&
+	    vitals_disk_is_stale(&r->vitals)) {
+		const struct word blank = {.type = r->vitals.type};
+		member_keep(&r->me, &blank, &(struct kept){.lazily = true}, out);
 		vitals_disk_remeasure(&r->vitals, out);
+	}
 	r->tick_ns = r->me.now_ns + r->me.config.view_timeout_ns / RAFT_TICKS_PER_TIMEOUT;
 }
 
@@ -222,8 +226,10 @@ step(void *self, const struct event *event, struct outbox *out)
 		begin(r, out);
 	if (event->type == EVENT_TIMEOUT) {
 		r->me.wall_us = vitals_wall_us(&r->vitals, &r->reads, event, out);
-		if (raft_has_siblings(r))
+		if (raft_has_siblings(r)) {
 			r->leading.needed = max_u64(r->leading.needed, event->frontier);
+			raft_frontier_follow(r, event->frontier);
+		}
 	}
 	DISPATCH_EVENT(r, event, out, on_executed, raft_on_state);
 }

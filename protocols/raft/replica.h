@@ -30,6 +30,10 @@ struct raft_following {
 	uint64_t leader_last;	      /* the highest index that the leader has mentioned */
 	uint64_t match;		      /* the log equals the leader's up to here */
 	uint64_t since_ns;	      /* when the leader was first heard */
+	uint64_t head_ns;	      /* that of `requests`, ... */
+	uint64_t head_index;	      /* ... and the commit index when it last changed */
+	uint64_t owed;		      /* an index that sibling instances wait for, ... */
+	uint64_t owed_ns;	      /* ... since then */
 	bool probed;		      /* by the leader, whose timeout may therefore be long */
 	bool unheard;		      /* by the leader, whose messages then put off no election */
 	struct progress_gap gap;
@@ -141,6 +145,7 @@ void raft_leader_heard(struct raft *r, uint16_t leader, struct outbox *out);
 void raft_election_timer_reset(struct raft *r);
 uint64_t raft_election_deadline(const struct raft *r);
 void raft_on_election_timeout(struct raft *r, struct outbox *out);
+void raft_frontier_follow(struct raft *r, uint64_t frontier);
 void raft_election_tick(struct raft *r, struct outbox *out);
 void raft_on_pre_vote(struct raft *r, const struct message_header *h, struct outbox *out);
 void raft_on_request_vote(struct raft *r, const struct message_header *h, struct outbox *out);

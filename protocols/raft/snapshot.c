@@ -63,7 +63,9 @@ raft_on_install_snapshot(struct raft *r, const struct message *m, struct outbox 
 {
 	const struct raft_snapshot *snapshot = (const void *)m->body;
 	const struct log_id id = {m->header->seq, snapshot->last_term};
-	if (r->role != RAFT_FOLLOWER || r->leader != m->header->sender || id.term > r->me.view)
+	/* It may have lost patience with the leader only for lack of this offer. */
+	bool follows = r->role == RAFT_FOLLOWER || r->following.unheard;
+	if (!follows || r->leader != m->header->sender || id.term > r->me.view)
 		return;
 	/* A log that has the snapshot's last entry is kept, and applied instead. */
 	if (log_contains(&r->log, id)) {

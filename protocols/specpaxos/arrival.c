@@ -7,7 +7,8 @@
 
 enum {
 	NOOPS_PER_STEP = 64,
-	DISK_TICKS = 4, /* with a journal: how long all may take to agree */
+	DISK_TICKS = 4,	  /* with a journal: how long all may take to agree */
+	OVERDUE_PART = 8, /* of the view timeout: a request that has waited so long is overdue */
 };
 
 /* ---- memory ------------------------------------------------------------------------- */
@@ -339,10 +340,12 @@ awaits_commit(const struct vr *r, const struct delivery *d)
 		return true;
 	/*
 	 * Execution stops the view's timer for a waiting request. A leader that does not hear the
-	 * sequencer displaces every copy by a no-op, and would find nobody to leave the view with.
+	 * sequencer, or not its requests, displaces every copy by a no-op, and would stay for ever.
 	 */
-	return r->requests.pool.count > 0 &&
-	       requests_pending(&r->requests, request->sender) != NULL && vr_view_is_doubted(r);
+	if (r->requests.pool.count == 0 || requests_pending(&r->requests, request->sender) == NULL)
+		return false;
+	return vr_view_is_doubted(r) ||
+	       r->me.now_ns - r->requests.head_ns > r->me.config.view_timeout_ns / OVERDUE_PART;
 }
 
 bool

@@ -115,6 +115,7 @@ vr_step_begin(struct vr *r, const struct event *event, struct outbox *out)
 		return;
 	r->me.wall_us = vitals_wall_us(&r->vitals, &r->reads, event, out);
 	apply_pace_resume(&r->apply);
+	apply_transfer_follow(&r->apply, event);
 }
 
 /* See struct machine. A protocol adds its tail to the size, and its own figures. */

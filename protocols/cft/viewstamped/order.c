@@ -163,5 +163,6 @@ vr_order_decide(struct vr *r, uint64_t seq, struct outbox *out)
 	r->progress_ns = r->me.now_ns;
 	/* It goes on: so this view will do, until somebody has to wait again. */
 	r->wanted = 0;
+	r->suspects = 0;
 	r->hooks.deliver(r, out);
 }

@@ -128,7 +128,7 @@ vr_probe_on_message(struct vr *r, const struct event *event, struct outbox *out)
 	    .abstains = hangs};
 	switch (probe.kind) {
 	case PROBE_KEPT:
-		if (probe.value == r->apply.fetching) {
+		if (probe.value == r->apply.fetching && !vr_repair_is_stuck(r)) {
 			r->confirmed_ns = r->me.now_ns;
 			r->unconfirmed = 0;
 		}
@@ -213,6 +213,19 @@ complaints_tick(struct vr *r, struct outbox *out)
 		vr_view_want(r, out);
 }
 
+/* A primary excuses its hung disk for as long as the backups report slow ones. */
+static void
+disk_remeasure(struct vr *r, struct outbox *out)
+{
+	uint64_t waited_ns = r->me.now_ns - max_u64(r->progress_ns, r->change_ns);
+	if (r->tick % VR_TICKS_PER_TIMEOUT != 0 || waited_ns < r->me.config.view_timeout_ns ||
+	    vr_leads(r) || r->lost || r->apply.moving || r->vitals.disk_pending > 0 ||
+	    !vitals_disk_is_stale(&r->vitals))
+		return;
+	vr_remember_stand(r, r->me.view, out);
+	vitals_disk_remeasure(&r->vitals, out);
+}
+
 void
 vr_probe_tick(struct vr *r, struct outbox *out)
 {
@@ -245,6 +258,8 @@ vr_probe_tick(struct vr *r, struct outbox *out)
 	if ((r->tick % ASK_TICKS == 0 && (doubts || compares)) || (compares && !idle))
 		vitals_ask(&r->vitals, out);
 	vitals_disk_probe(&r->vitals, r->log.last + r->me.view, out);
+	if (!idle && r->backoff.doublings > 0)
+		disk_remeasure(r, out);
 	/* A leader may be done with everything, while the news of it waits for its disk. */
 	idle &= !vr_leads(r) || !doubts || r->tick % ASK_TICKS != 0;
 	if (((doubts || slow) && !idle) || r->wanted > r->me.view || r->vitals.disk_pending > 1 ||

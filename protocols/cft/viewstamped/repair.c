@@ -9,6 +9,7 @@
 enum {
 	ORPHAN_TIMEOUTS = 4, /* until a transfer is cancelled whose state nobody confirms */
 	ORPHAN_ASKS = 3,     /* unanswered ones before that, since repeats may be rare */
+	STUCK_TIMEOUTS = 8,  /* without a block, until confirmations count no more */
 	FETCH_AHEAD = 2,     /* in word_note.ask: one numbered request, wherever it lies */
 };
 
@@ -184,6 +185,13 @@ vr_repair_answer(struct vr *r, struct outbox *out)
 }
 
 /* ---- the state ------------------------------------------------------------------------ */
+
+bool
+vr_repair_is_stuck(const struct vr *r)
+{
+	uint64_t timeouts = STUCK_TIMEOUTS * (r->premature + UINT64_C(1));
+	return apply_transfer_idle_ns(&r->apply) > timeouts * r->me.config.view_timeout_ns;
+}
 
 /* `m`: the CHECKPOINT that offers the state; NULL: it is the own. */
 static void

@@ -163,6 +163,7 @@ struct vr {
 		replica_set voters; /* hooks.choose may set it: what follows `start` is theirs */
 		uint64_t floor; /* hooks.keep may set it: what is missing below comes as a state */
 	} take;
+	replica_set suspects; /* since the last commit, their entries have not arrived in time */
 
 	/* Timers. */
 	uint64_t progress_ns; /* when the lowest uncommitted slot became that */
@@ -493,6 +494,8 @@ void vr_remember_begin(struct vr *r, struct outbox *out);
 void vr_repair_fetch(struct vr *r, uint64_t seq, struct outbox *out);
 /* NOPaxos, while active: asks once for a gap, whatever earlier gaps there are. */
 void vr_repair_fetch_ahead(struct vr *r, uint64_t seq, uint64_t last, struct outbox *out);
+/* Do no blocks of the state arrive? Then it does not help that a replica keeps it. */
+bool vr_repair_is_stuck(const struct vr *r);
 /* Asks for the next slot to commit, which that replica answers with a CHECKPOINT. */
 void vr_repair_catch_up(struct vr *r, uint16_t replica, struct outbox *out);
 void vr_repair_on_fetch(struct vr *r, const struct message_header *h, struct outbox *out);

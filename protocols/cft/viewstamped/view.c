@@ -210,6 +210,32 @@ view_wanted(const struct vr *r)
 
 static void view_gather(struct vr *r, struct outbox *out);
 
+/* A primary that a backup has given up, or those whose log has not come for a timeout. */
+static replica_set
+sources_overdue(const struct vr *r)
+{
+	if (r->active) {
+		bool failed = r->wanted > r->me.view;
+		for (uint32_t i = 0; i < r->me.config.replicas_count; i++)
+			failed |= i != vr_primary(r) && r->peers[i].wanted > r->me.view;
+		return failed ? replica_bit(vr_primary(r)) : 0;
+	}
+	if (!r->take.active || r->take.next > r->take.end ||
+	    r->me.now_ns - r->change_ns < r->me.config.view_timeout_ns)
+		return 0;
+	bool voted = vr_leads(r) && r->take.voters != 0 && r->take.next > r->take.start;
+	return voted ? r->take.voters : replica_bit(r->take.from);
+}
+
+static void
+suspects_add(struct vr *r)
+{
+	replica_set overdue = sources_overdue(r) & member_others(&r->me);
+	r->suspects |= overdue;
+	if (quorum_count(r->me.everybody & ~r->suspects) < r->me.quorum)
+		r->suspects = overdue;
+}
+
 /* "When replica i receives startviewchange messages for its view-number from f other
    replicas, it sends a doviewchange message to the node that will be the primary" (4.2, 2) */
 void
@@ -223,6 +249,7 @@ vr_view_leave(struct vr *r, uint64_t view, struct outbox *out)
 	uint64_t calm_ns = VR_CALM_TIMEOUTS * r->me.config.view_timeout_ns;
 	if (r->active && r->change_ns != 0 && r->me.now_ns - r->change_ns < calm_ns)
 		r->calm_ns = r->me.now_ns + calm_ns;
+	suspects_add(r);
 	view_set(r, view, out);
 	backoff_on_failure(&r->backoff, BACKOFF_DOUBLINGS_MAX);
 	r->figures.view_changes++;
@@ -436,6 +463,22 @@ view_gather(struct vr *r, struct outbox *out)
 	take_begin(r, &best, out);
 }
 
+/*
+ * A replica whose short messages arrive, but not its entries, could have its log chosen in every
+ * view. So a primary first tries to form a majority without it.
+ */
+static bool
+is_passed_over(const struct vr *r, const struct message *m)
+{
+	struct summary summary;
+	memcpy(&summary, m->body, sizeof(summary));
+	bool held = r->hooks.choose == NULL && summary.log_view == vr_log_view(r) &&
+		    m->header->seq <= r->log.last;
+	return set_has(r->suspects, m->header->sender) && !held &&
+	       r->me.now_ns - r->change_ns <
+		   r->me.config.view_timeout_ns / 2 + r->me.config.round_trip_ns;
+}
+
 void
 vr_view_on_change(struct vr *r, const struct message *m, struct outbox *out)
 {
@@ -454,13 +497,15 @@ vr_view_on_change(struct vr *r, const struct message *m, struct outbox *out)
 			vr_repair_catch_up(r, h->sender, out);
 		return;
 	}
+	want_note(r, h);
+	vr_view_leave(r, h->view, out);
+	if (is_passed_over(r, m))
+		return;
 	p->change.view = h->view;
 	p->change.last = h->seq;
 	memcpy(&p->change.summary, m->body, sizeof(p->change.summary));
 	VR_HOOK(r->hooks.on_change, r, m);
 	rumour_note(r, p->change.summary.committed);
-	want_note(r, h);
-	vr_view_leave(r, h->view, out);
 	view_gather(r, out);
 }
 

@@ -37,6 +37,7 @@ static struct play {
 	uint64_t index_max;			     /* later entries are lost */
 	uint64_t late_ns;			     /* delays the next message of `late_type` */
 	uint64_t hermits;			     /* replicas whose instance 0 hears no peer */
+	uint64_t strangers; /* client slots whose requests never reach replica 0 */
 	uint8_t late_type;
 	uint64_t leaders[TERMS_MAX]; /* masks, by term */
 } play;
@@ -211,6 +212,8 @@ on_message(void *self, struct sim *sim, struct sim_passage *passage)
 	if (h->instance == 0 && passage->from < sim->replicas_count &&
 	    (play.hermits & R(passage->to)) != 0)
 		return false;
+	if (h->type == MESSAGE_REQUEST && passage->to == 0 && set_has(play.strangers, h->sender))
+		return false;
 	if (h->type == RAFT_PRE_VOTE)
 		return (play.candidates & R(passage->from)) != 0;
 	if (h->type == play.late_type) {
@@ -251,6 +254,7 @@ drive(struct sim *sim)
 	join(ANYONE, ANYONE);
 	play.candidates = ANYONE;
 	play.hermits = 0;
+	play.strangers = 0;
 	play.index_max = UINT64_MAX;
 	sim->around.horizon_ns = sim->now_ns;
 	sim->operations += 2ull * INTERVAL;

@@ -417,6 +417,66 @@ recovery_with_slow_link(void)
 	    .kind = FAULT_SLOW, .from = R(1) | R(2), .to = R(1) | R(2), .amount = 2 * TIMEOUT_NS});
 }
 
+/* All clients ask without a pause, and entries take so long that followers get their retries. */
+static void
+overload_begin(uint64_t late_ns)
+{
+	warm_up();
+	play.candidates = ANYONE;
+	begin((struct fault){
+	    .kind = FAULT_SLOW_BATCHES, .from = R(0), .to = R(1) | R(2), .amount = late_ns});
+	play.sim->operations = UINT32_MAX;
+	for (uint16_t i = 0; i < play.sim->clients_count; i++)
+		node_wake(&play.sim->nodes[play.sim->replicas_count + i]);
+}
+
+static void
+overload_end(void)
+{
+	play.sim->operations = play.sim->oracle.asked;
+	for (uint32_t i = 0; i < play.sim->active_count; i++)
+		sim_fault_end(play.sim, play.sim->active[i]);
+	faults_turn(play.sim);
+}
+
+static void
+busy_leader_stays(void)
+{
+	overload_begin(7 * TIMEOUT_NS / 2);
+	elapse(40 * TIMEOUT_NS);
+	EXPECT(raft(0)->role == RAFT_LEADER && raft(0)->me.view == 0);
+	overload_end();
+}
+
+/* One client's requests never reach the leader, perhaps because they are long. */
+static void
+request_is_passed_over(void)
+{
+	overload_begin(TIMEOUT_NS);
+	play.strangers = 1;
+	uint64_t begun_ns = play.sim->now_ns;
+	AWAIT(raft(0)->role != RAFT_LEADER);
+	EXPECT(play.sim->now_ns - begun_ns < 10 * TIMEOUT_NS);
+	overload_end();
+}
+
+/* The quorum needs a laggard, whose request has waited so long that it asks for pre-votes. */
+static void
+impatient_laggard_takes_snapshot(void)
+{
+	warm_up();
+	cut(R(2), R(0) | R(1));
+	serve(0, UINT64_C(6) * INTERVAL);
+	cut(R(1), ANYONE);
+	join(R(0), R(2));
+	lose(R(0), R(2), ONLY(RAFT_INSTALL_SNAPSHOT));
+	ask(1, 1);
+	elapse(8 * TIMEOUT_NS);
+	EXPECT(raft(0)->role == RAFT_LEADER && raft(2)->role == RAFT_PRE_CANDIDATE);
+	join(R(0), R(2));
+	answers_await(1);
+}
+
 /* Slow disks have prolonged the timeout of the leader, but a restart resets the others'. */
 static void
 deaf_leader_after_restart(void)
@@ -506,6 +566,9 @@ static const struct row rows[] = {
     {NAMED(old_term_has_the_log), 0, RAFT_OLD_TERM_UNANSWERED, "awaited: play.sim->oracle"},
     {NAMED(leader_cannot_receive), 0, RAFT_NO_CHECK_QUORUM, "awaited: play.sim->oracle"},
     {NAMED(deaf_leader_after_restart), DISKS, BFT_RIGHT, NULL},
+    {NAMED(busy_leader_stays), 0, BFT_RIGHT, NULL},
+    {NAMED(request_is_passed_over), 0, BFT_RIGHT, NULL},
+    {NAMED(impatient_laggard_takes_snapshot), 0, BFT_RIGHT, NULL},
     {NAMED(deposed_leader_relays), 0, BFT_RIGHT, NULL},
     {NAMED(paused_leader_reads), READS, RAFT_ROUND_REUSED, "linearizability"},
     {NAMED(read_after_election), DISKS | READS, RAFT_READS_BEFORE_NOOP, "linearizability"},

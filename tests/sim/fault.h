@@ -90,6 +90,8 @@ enum fault_kind {
 	FAULT_CHASE,	    /* liars put an old message behind each of `to` */
 	FAULT_REPLAY_FLOOD, /* likewise, and many before it */
 	FAULT_REFLECT,	    /* liars give each of `to` what it said in its former life */
+	FAULT_BLACK_HOLE,   /* frames of over `amount` bytes are lost, as beyond a path's MTU */
+	FAULT_BACKLOG,	    /* a queue grows, until it delays messages by `amount` ns */
 	/* One message: the amount-th of the link from `from` to `to`. */
 	FAULT_MESSAGE_LOST,
 	FAULT_MESSAGE_DUPLICATED,
@@ -297,7 +299,7 @@ fault_is_network(enum fault_kind kind)
 {
 	return kind <= FAULT_CLOG || kind == FAULT_UNHEARD || kind == FAULT_KEPT ||
 	       kind == FAULT_OMISSION || kind == FAULT_DEFERRAL || kind == FAULT_SLOW_BATCHES ||
-	       kind == FAULT_BURSTS;
+	       kind == FAULT_BURSTS || kind == FAULT_BLACK_HOLE || kind == FAULT_BACKLOG;
 }
 
 static inline bool

@@ -31,8 +31,10 @@ enum {
 	FRESH_EVENTS = 300000, /* go to new clusters alone: at first every feature is rare */
 	ATTACKS_PART =
 	    4, /* attacks get one event for so many of the walks, whose events cost more */
-	FORK_EVENTS = 2000, /* the cost of a fork, in events */
-	FAULTS_MAX = 8192,  /* of a branch */
+	CROWDS_PART = 8,	 /* of the effort goes to new clusters with many clients */
+	CROWDS_EVENTS = 4000000, /* but none of the first so many events */
+	FORK_EVENTS = 2000,	 /* the cost of a fork, in events */
+	FAULTS_MAX = 8192,	 /* of a branch */
 	SECONDS_DEFAULT = 60,
 	HUNG_SECONDS = 300, /* of CPU time in one process: a step does not return */
 	SHRINK_RUNS = 2000,
@@ -328,6 +330,8 @@ static void
 walks_make(const struct sim_config *config)
 {
 	uint64_t resumed = 0;
+	uint64_t crowded = 0;
+	const uint64_t crowds_max = SEARCH_ATTACKS_FIRST - SEARCH_CROWDS_FIRST;
 	bool attacks = attack_applies(&config->protocol) && config->preset == PRESET_ALL;
 	for (; !is_over(); shared->walks++) {
 		struct parked *parked = parked_choose();
@@ -336,8 +340,14 @@ walks_make(const struct sim_config *config)
 			cluster_start(*config, SEARCH_ATTACKS_FIRST + shared->attacks++);
 			continue;
 		}
+		if (CROWDS_PART * crowded + CROWDS_EVENTS < effort) {
+			cluster_start(
+			    *config, SEARCH_CROWDS_FIRST + shared->clusters++ % crowds_max);
+			crowded += shared->effort - effort;
+			continue;
+		}
 		if (parked == NULL || 2 * resumed + FRESH_EVENTS >= effort) {
-			cluster_start(*config, shared->clusters++ % SEARCH_ATTACKS_FIRST);
+			cluster_start(*config, shared->clusters++ % SEARCH_CROWDS_FIRST);
 			continue;
 		}
 		parked_resume(parked);

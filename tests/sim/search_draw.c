@@ -177,6 +177,10 @@ search_configure(const struct sim_config *given)
 		option_set(o, OPTION_REPLICAS, &o->replicas,
 		    p->replicas_per_fault * o->faults + p->replicas_base);
 	}
+	if (given->seed % SEARCH_SEEDS_APART >= SEARCH_CROWDS_FIRST) {
+		option_set(o, OPTION_BATCH, &o->batch, PICK(&r, 8, 16));
+		option_set(o, OPTION_CLIENTS, &o->clients, PICK(&r, 64, 128, 128));
+	}
 	if (cheap) {
 		option_set(
 		    o, OPTION_CLIENTS, &o->clients, enumerates ? 4 : PICK(&r, 1, 2, 3, 4, 4, 8));
@@ -801,6 +805,8 @@ long_ending_draw(struct drawer *d)
 		search_orphan_ending(d);
 	else if (d->liars == 0 && chance(d, 6))
 		search_outage_ending(d);
+	else if (d->liars == 0 && chance(d, 8))
+		search_degradation_ending(d);
 	else if (d->liars == 0 && chance(d, 3))
 		search_batches_ending(d);
 	else if (chance(d, 15))

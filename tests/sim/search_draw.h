@@ -13,6 +13,7 @@ enum {
 	SEARCH_REPLICAS_MAX = 16,
 	SEARCH_SEEDS_APART =
 	    1000000, /* a cluster's seed is the search's times this, plus its number */
+	SEARCH_CROWDS_FIRST = 800000,  /* clusters from this number on have many clients */
 	SEARCH_ATTACKS_FIRST = 900000, /* clusters from this number on are those of attack.h */
 };
 

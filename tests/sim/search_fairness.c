@@ -9,6 +9,7 @@
 enum {
 	STEPS_COUNT = 8, /* longer than this ending */
 	ANSWERS_MAX = 4, /* that each client must get */
+	SEQUENCER_GAP_TIMEOUTS = 8,
 };
 
 static void
@@ -52,6 +53,15 @@ replica_hinder(struct drawer *d, replica_set replica)
 		link_add(d, kind, d->all, replica, amount);
 }
 
+static void
+sequencers_hinder(struct drawer *d, replica_set replicas)
+{
+	uint64_t period_ns = (1 + below(d, SEQUENCER_GAP_TIMEOUTS)) * d->timeout_ns;
+	link_add(d, FAULT_BURSTS, d->sequencers, replicas, period_ns);
+	if (chance(d, 50))
+		link_add(d, FAULT_BURSTS, replicas, d->sequencers, period_ns);
+}
+
 /*
  * Replicas are heard in turn, so words that expire may never add up to a quorum. Liars have prompt
  * links, and may fill the gaps with replays.
@@ -64,8 +74,7 @@ bursts_stagger(struct drawer *d)
 	replica_set to = correct | (chance(d, 30) ? d->sequencers : 0);
 	link_add(d, FAULT_BURSTS, correct, to, period_ns);
 	if (d->sequencers != 0 && chance(d, 20))
-		link_add(
-		    d, FAULT_BURSTS, d->sequencers, correct, (1 + below(d, 5)) * d->timeout_ns);
+		sequencers_hinder(d, correct);
 	for (replica_set left = correct; left != 0; left &= left - 1)
 		link_add(d, FAULT_SLOW, left & -left, correct, below(d, 3) * period_ns / 3);
 	if (chance(d, 30))

@@ -11,6 +11,7 @@ enum {
 	STEPS_OUTLASTED = 31,	 /* by any fault that a step ends */
 	TIMEOUTS_OUTLASTED = 12, /* by any other, and by the messages that it delays */
 	SECOND_US = 1000000,
+	SHORT_BODY_SIZE_MAX = 128,
 };
 
 void
@@ -327,11 +328,39 @@ search_outage_ending(struct drawer *d)
 		lasting_add(d, (struct fault){.kind = FAULT_SLOW_DISK,
 				   .from = ROLE_LEADER,
 				   .amount = OPEN_TIMEOUTS * d->timeout_ns});
-		/* This cuts no link. It tells the oracles not to wait for that replica. */
-		lasting_add(d, (struct fault){.kind = FAULT_ONE_WAY, .from = ROLE_LEADER});
 	} else {
 		holders_lose(d);
 	}
+}
+
+void
+search_degradation_ending(struct drawer *d)
+{
+	replica_set node = chance(d, 80) ? ROLE_LEADER : one_of(d, d->replicas);
+	struct fault f = {.kind = FAULT_BLACK_HOLE};
+	f.amount = sizeof(struct message_header) + below(d, SHORT_BODY_SIZE_MAX << below(d, 3));
+	/* A doubled timeout would rightly put up with the delay. */
+	if (chance(d, 40) && d->sim->report->view_max == 0)
+		f = (struct fault){
+		    .kind = FAULT_BACKLOG, .amount = (2 + below(d, 40)) * d->timeout_ns};
+	uint32_t ways = PICK(&d->random, 1, 2, 3); /* out, in, both */
+	if (d->model->sequencers_count > 1 && chance(d, 30)) {
+		node = one_of(d, d->sequencers);
+		/* A Byzantine mode trusts its sequencer to number what clients send. */
+		ways = d->model->byzantine ? 1 : ways;
+	}
+	if (chance(d, 50)) {
+		search_earlier_faults_end(d);
+		wait_for(d, CUE_ANSWERED);
+	}
+	step_now(d, 1);
+	for (uint32_t way = 1; way <= 2; way++) {
+		f.from = way == 1 ? node : d->all;
+		f.to = way == 1 ? d->all : node;
+		if ((ways & way) != 0)
+			lasting_add(d, f);
+	}
+	add(d, (struct fault){.kind = FAULT_LOAD, .amount = below(d, 3) * d->sim->options.clients});
 }
 
 void

@@ -77,6 +77,8 @@ void search_orphan_ending(struct drawer *d);
 void search_disks_ending(struct drawer *d);
 /* Views fail until the timeout is long. Then the leader gets stuck, but still answers probes. */
 void search_outage_ending(struct drawer *d);
+/* A node's links lose their long frames or grow slow, for good. Its short messages still arrive. */
+void search_degradation_ending(struct drawer *d);
 /* Batches take several timeouts, while all other messages are quick. */
 void search_batches_ending(struct drawer *d);
 /* A replica leaves a view alone and forgets that. Liars remind it, and then the view fails. */

@@ -478,6 +478,16 @@ core_position(const struct sim *sim)
 	return furthest;
 }
 
+/* A leader that serves the clients may stay, although one follower cannot get its entries. */
+static void
+black_holes_close(struct sim *sim)
+{
+	for (uint32_t i = 0; i < sim->active_count; i++) {
+		if (sim->schedule.list[sim->active[i]].kind == FAULT_BLACK_HOLE)
+			sim_fault_end(sim, sim->active[i]);
+	}
+}
+
 /*
  * Whoever lost his memory has recovered, though nobody asks for anything. He waits for the log to
  * be so much longer, which takes its time with a small window on a slow network: while it grows,
@@ -486,6 +496,8 @@ core_position(const struct sim *sim)
 static void
 core_recover(struct sim *sim)
 {
+	if (sim_recovers(sim))
+		black_holes_close(sim);
 	uint64_t horizon_ns = sim->around.horizon_ns;
 	uint64_t patience_ns = settling_ns(sim);
 	uint64_t end_ns = (sim->now_ns > horizon_ns ? sim->now_ns : horizon_ns) + patience_ns;
@@ -724,6 +736,7 @@ __attribute__((noinline)) void
 sim_loop(struct sim *sim)
 {
 	sim_serve(sim);
+	black_holes_close(sim);
 	core_settle(sim);
 	views_settle(sim);
 	memory_check(sim);

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "protocols/common/numbers.h"
 #include "sim_network.h"
 #include "sim_transport.h"
 #include "swarm.h"
@@ -143,8 +144,10 @@ static bool
 concerns(const struct sim *sim, const struct fault *f, const struct sim_passage *passage)
 {
 	const struct message_header *header = (const void *)passage->packet->data;
-	if (f->kind <= FAULT_CLOG || f->kind == FAULT_BURSTS)
+	if (f->kind <= FAULT_CLOG || f->kind == FAULT_BURSTS || f->kind == FAULT_BACKLOG)
 		return true;
+	if (f->kind == FAULT_BLACK_HOLE)
+		return passage->packet->size > f->amount;
 	if (f->kind == FAULT_SLOW_BATCHES)
 		return header->type == MESSAGE_SEGMENT ||
 		       carries_request(
@@ -187,6 +190,12 @@ fate_meet(struct sim *sim, struct fate *fate, const struct fault *f, uint16_t fr
 		break;
 	case FAULT_BURSTS:
 		fate->extra_ns += f->amount != 0 ? f->amount - sim->now_ns % f->amount : 0;
+		break;
+	case FAULT_BACKLOG:
+		fate->extra_ns += min_u64(f->amount, (sim->now_ns - f->start_ns) / 2);
+		break;
+	case FAULT_BLACK_HOLE:
+		fate->why = "too long";
 		break;
 	case FAULT_PARTITION:
 	case FAULT_ONE_WAY:

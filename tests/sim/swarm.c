@@ -8,6 +8,7 @@
 #include "novelty.h"
 #include "obligation.h"
 #include "protocols/common/numbers.h"
+#include "protocols/common/timers.h"
 #include "protocols/common/wire.h"
 #include "search_rounds.h"
 
@@ -365,6 +366,21 @@ swarm_roles_resolve(const struct sim *sim, replica_set mask)
 	return nodes | (replica_set)((mask & ROLE_PEER) != 0) << play.peer;
 }
 
+/*
+ * A node that still sends short messages passes for a slow one. Like a liar it can use up the
+ * doubled timeout of the present view and of its own. Or each primary tries to fetch its log once.
+ */
+static void
+degradation_excuse(struct sim *sim)
+{
+	uint32_t views = sim->config->protocol.byzantine ? 2 : sim->replicas_count;
+	uint64_t timeouts = 0;
+	for (uint32_t i = 1; i <= views; i++)
+		timeouts += UINT64_C(1)
+			    << min_u64(sim->report->view_max + i, BACKOFF_DOUBLINGS_MAX);
+	sim->service.excused = max_u64(sim->service.excused, timeouts);
+}
+
 /* Counts the node that a lasting fault strikes as faulty. False: that would be more than f. */
 static bool
 lasting_admit(struct sim *sim, const struct fault *f)
@@ -391,9 +407,12 @@ lasting_admit(struct sim *sim, const struct fault *f)
 	replica_set replica = node & set_below(sim->replicas_count);
 	sim->steps.lost |= replica;
 	sim->service.impaired |= node & (replica | ~sim->liars); /* twins do not count again */
+	if (f->kind == FAULT_BLACK_HOLE || f->kind == FAULT_BACKLOG)
+		degradation_excuse(sim);
 	if (f->from == clients)
 		play.cut_off |= replica;
-	else if (f->kind == FAULT_SLOW_DISK)
+	else if (f->kind == FAULT_SLOW_DISK &&
+		 f->amount < ADAPT_TIMEOUTS * sim->options.view_timeout_ns)
 		play.slow |= replica;
 	else
 		sim->core &= ~node;

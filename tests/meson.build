@@ -29,6 +29,7 @@ assert(modes.length() > 0, 'protocols/registry.c lists no MODE()')
 unit_suites = [
   ['engine/api/admission', [], []],
   ['engine/api/client_slots', [], []],
+  ['engine/api/timestamps', [], []],
   ['engine/apps/app', [], []],
   ['engine/net/assembler', [], []],
   ['engine/net/distance', [], []],

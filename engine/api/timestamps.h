@@ -16,6 +16,23 @@
 /* No correct client gets this far. */
 #define TIMESTAMPS_END (UINT64_MAX - (1ull << 40))
 
+/*
+ * What a replica reports as used. A faulty leader may have forged a request in the journal, to use
+ * up the client's timestamps. So that one counts only as far as the time of day can explain it
+ * (until 2077), or 128 starts that executed nothing. This leaves millions of starts.
+ */
+static inline uint64_t
+timestamps_used(uint64_t executed, uint64_t journalled)
+{
+	const uint64_t dated_max = 3ULL << 62;
+	const uint64_t lead_max = 256 * TIMESTAMPS_STRIDE;
+	if (journalled <= executed)
+		return executed;
+	if (journalled <= dated_max || journalled - executed <= lead_max)
+		return journalled;
+	return executed + lead_max > dated_max ? executed + lead_max : dated_max;
+}
+
 /* The protocol_config.timestamp_first of a client whose slots have used `used` at most. */
 static inline uint64_t
 timestamps_next(uint64_t used, uint64_t nonce)

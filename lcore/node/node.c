@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "engine/api/timestamps.h"
 #include "engine/base/phases.h"
 #include "engine/base/random.h"
 #include "lcore/host/nonce.h"
@@ -408,13 +409,14 @@ node_timestamp_highest(const struct node *node, uint32_t first, uint32_t count)
 {
 	const struct replica *r = node_replica(node);
 	uint64_t highest = 0;
+	uint64_t journalled = 0;
 	for (uint32_t i = first; i < first + count; i++) {
 		uint64_t executed = __atomic_load_n(
 		    &session_entry(&r->executor.session, i)->timestamp, __ATOMIC_RELAXED);
 		highest = RTE_MAX(highest, executed);
-		highest = RTE_MAX(highest, r->shard->timestamps[i]);
+		journalled = RTE_MAX(journalled, r->shard->timestamps[i]);
 	}
-	return highest;
+	return timestamps_used(highest, journalled);
 }
 
 /*

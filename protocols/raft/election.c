@@ -9,6 +9,7 @@ enum {
 	STALL_PART = 4,		   /* of the timeout: the most that an own stall counts for */
 	LATE_PART = 4,		   /* of the timeout: pre-votes that take longer are late */
 	PRE_VOTE_TIMEOUTS = 16,	   /* the longest that a pre-vote counts */
+	DEPOSED_TIMEOUTS = 4,	   /* in which a leader that was given up gets no pre-vote */
 	RELAY_TIMEOUTS = 3,	   /* in which a lost relay is repeated, also through others */
 };
 
@@ -34,6 +35,11 @@ term_begin(struct raft *r, uint64_t term)
 {
 	check(term > r->me.view);
 	become_follower(r);
+	/* It has the longest log, and may be the quickest to win again. */
+	if (r->following.unheard) {
+		r->deposed = r->leader;
+		r->deposed_ns = r->me.now_ns;
+	}
 	r->me.view = term;
 	r->voted_for = RAFT_NOBODY;
 	r->leader = RAFT_NOBODY;
@@ -170,9 +176,8 @@ request_due_ns(const struct raft *r)
 	return max_u64(q->head_ns, max_u64(q->served_ns[false], q->served_ns[true]));
 }
 
-/* How long a request or a sibling instance has waited for the present leader. */
-static uint64_t
-starved_ns(const struct raft *r)
+uint64_t
+raft_starved_ns(const struct raft *r)
 {
 	uint64_t since_ns = r->requests.pool.count > 0 ? request_due_ns(r) : r->me.now_ns;
 	if (r->following.owed > r->log.committed)
@@ -189,7 +194,7 @@ leader_is_deaf(const struct raft *r, uint64_t latency_ns)
 	uint64_t wait_ns = RELAY_TIMEOUTS * r->me.config.view_timeout_ns +
 			   backoff_timeout_ns(&r->backoff, &r->me) +
 			   LATENCIES_PER_TIMEOUT * latency_ns;
-	return starved_ns(r) > wait_ns ||
+	return raft_starved_ns(r) > wait_ns ||
 	       vitals_is_deaf(&r->vitals, r->leader, r->following.since_ns);
 }
 
@@ -225,7 +230,7 @@ raft_election_tick(struct raft *r, struct outbox *out)
 	r->following.unheard =
 	    r->leader != RAFT_NOBODY && r->role != RAFT_LEADER && leader_is_deaf(r, latency_ns);
 	if (r->backoff.doublings > 0 || r->following.unheard || r->following.probed ||
-	    starved_ns(r) > r->me.config.view_timeout_ns)
+	    raft_starved_ns(r) > r->me.config.view_timeout_ns)
 		vitals_ask(&r->vitals, out);
 	r->following.probed = false;
 	if (r->role == RAFT_PRE_CANDIDATE || r->role == RAFT_CANDIDATE)
@@ -325,7 +330,8 @@ raft_on_pre_vote(struct raft *r, const struct message_header *h, struct outbox *
 					  r->me.now_ns - r->heard_ns < r->timeout_ns);
 	if (h->view < r->me.view && RULE(RAFT_OLD_TERM_UNANSWERED))
 		newer_term_tell(r, h->sender, out);
-	if (h->view >= r->me.view && !led && !r->recovering && may_lead(r, h))
+	bool deposed = set_has(raft_deposed(r, DEPOSED_TIMEOUTS * r->timeout_ns), h->sender);
+	if (h->view >= r->me.view && !led && !deposed && !r->recovering && may_lead(r, h))
 		grant(r, h, RAFT_PRE_VOTE_REPLY, out);
 }
 

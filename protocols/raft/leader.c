@@ -248,12 +248,13 @@ raft_on_append_reply(struct raft *r, const struct message_header *h, struct outb
  * nothing. Its full window stops every replica. It hands over after longer than an election.
  *
  * The sibling's leader may instead be a follower that waits for slow entries, which each new term
- * voids. So while a laggard answers, each futile handover doubles the wait.
+ * voids. So while a laggard answers, each futile handover doubles the wait. A leader that was
+ * deposed lately may be what stalls the sibling, and does not get this instance back.
  */
 static void
 stall_watch(struct raft *r)
 {
-	enum { STALL_TIMEOUTS = 2, STALL_DOUBLINGS = 5 };
+	enum { STALL_TIMEOUTS = 2, STALL_DOUBLINGS = 5, SHUN_TIMEOUTS = 64 };
 	struct raft_leading *l = &r->leading;
 	if (r->stalls.executed != r->apply.executed)
 		r->stalls = (struct raft_stalls){.executed = r->apply.executed};
@@ -264,7 +265,8 @@ stall_watch(struct raft *r)
 	else if (l->stalled_ns == 0)
 		l->stalled_ns = r->me.now_ns;
 	else if (r->me.now_ns - l->stalled_ns > wait_ns + r->jitter_ns) {
-		raft_transfer_leadership(r, r->me.everybody);
+		uint64_t shun_ns = SHUN_TIMEOUTS * r->me.config.view_timeout_ns;
+		raft_transfer_leadership(r, r->me.everybody & ~raft_deposed(r, shun_ns));
 		r->stalls.count += lags && r->stalls.count < STALL_DOUBLINGS;
 		l->stalled_ns = 0;
 	}

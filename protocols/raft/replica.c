@@ -178,8 +178,9 @@ on_tick(struct raft *r, struct outbox *out)
 	    (r->role == RAFT_LEADER || !requests_spread(&r->requests, out)))
 		requests_remind(&r->requests, raft_leader_bit(r), out);
 	vitals_disk_probe(&r->vitals, r->log.last + r->me.view, out);
-	if (r->me.now_ns - r->heard_ns >= r->me.config.view_timeout_ns / 2 &&
-	    vitals_disk_is_stale(&r->vitals)) {
+	bool waits = r->me.now_ns - r->heard_ns >= r->me.config.view_timeout_ns / 2 ||
+		     (r->role != RAFT_LEADER && raft_starved_ns(r) > r->me.config.view_timeout_ns);
+	if (waits && vitals_disk_is_stale(&r->vitals)) {
 		const struct word blank = {.type = r->vitals.type};
 		member_keep(&r->me, &blank, &(struct kept){.lazily = true}, out);
 		vitals_disk_remeasure(&r->vitals, out);

@@ -85,6 +85,8 @@ struct raft {
 	bool hesitates;		/* it has won the pre-vote, and campaigns when the timer ends */
 	replica_set supporters; /* mask of voters; at a leader, of those heard since `heard_ns` */
 	struct backoff backoff;
+	uint32_t deposed;    /* the last leader that this replica has given up, ... */
+	uint64_t deposed_ns; /* ... and when; 0: none */
 	uint64_t tick;
 	uint64_t tick_ns; /* when the next one is due; 0: the journal is being replayed */
 
@@ -105,6 +107,15 @@ struct raft {
 	struct vitals vitals;
 	union apply_bookmark bookmark;
 };
+
+/* The mask of a leader that was given up within so long. */
+static inline replica_set
+raft_deposed(const struct raft *r, uint64_t span_ns)
+{
+	return r->deposed_ns != 0 && r->me.now_ns - r->deposed_ns < span_ns
+		   ? replica_bit(r->deposed)
+		   : 0;
+}
 
 static inline bool
 raft_has_siblings(const struct raft *r)
@@ -146,6 +157,8 @@ void raft_election_timer_reset(struct raft *r);
 uint64_t raft_election_deadline(const struct raft *r);
 void raft_on_election_timeout(struct raft *r, struct outbox *out);
 void raft_frontier_follow(struct raft *r, uint64_t frontier);
+/* How long a request or a sibling instance has waited for the present leader. */
+uint64_t raft_starved_ns(const struct raft *r);
 void raft_election_tick(struct raft *r, struct outbox *out);
 void raft_on_pre_vote(struct raft *r, const struct message_header *h, struct outbox *out);
 void raft_on_request_vote(struct raft *r, const struct message_header *h, struct outbox *out);

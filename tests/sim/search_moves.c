@@ -344,6 +344,10 @@ search_degradation_ending(struct drawer *d)
 		f = (struct fault){
 		    .kind = FAULT_BACKLOG, .amount = (2 + below(d, 40)) * d->timeout_ns};
 	uint32_t ways = PICK(&d->random, 1, 2, 3); /* out, in, both */
+	/* Instances that are for benchmarks only can block each other: docs/protocols/raft.md. */
+	if (d->sim->options.instances > 1 && !d->model->byzantine &&
+	    (d->sim->config->protocol.protocol->accepts & ACCEPTS_BENCHMARK_INSTANCES) != 0)
+		return;
 	if (d->model->sequencers_count > 1 && chance(d, 30)) {
 		node = one_of(d, d->sequencers);
 		/* A Byzantine mode trusts its sequencer to number what clients send. */
@@ -360,6 +364,18 @@ search_degradation_ending(struct drawer *d)
 		if ((ways & way) != 0)
 			lasting_add(d, f);
 	}
+	/* That node may be nearer than one which has to take its place. */
+	if (chance(d, 50)) {
+		replica_set peers = (node & d->sequencers) != 0 ? d->sequencers : d->replicas;
+		f = (struct fault){
+		    .kind = FAULT_SLOW, .from = one_of(d, peers & ~node), .to = d->all};
+		f.amount = d->timeout_ns / SWARM_DISTANT_PART >> below(d, 2);
+		lasting_add(d, f);
+		lasting_add(d,
+		    (struct fault){.kind = f.kind, .from = f.to, .to = f.from, .amount = f.amount});
+	}
+	if (d->model->faults > 1 && chance(d, 50))
+		lasting_add(d, (struct fault){.kind = FAULT_CRASH, .from = one_of(d, d->replicas)});
 	add(d, (struct fault){.kind = FAULT_LOAD, .amount = below(d, 3) * d->sim->options.clients});
 }
 

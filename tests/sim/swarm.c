@@ -21,6 +21,7 @@ enum {
 	LEAP_TIMEOUTS = 32,
 	LEAP_HOPS = 12,	       /* between two leaps: enough for a view change */
 	FETCHING_ROUNDS = 6,   /* of 20 timeouts, in which a leader may keep fetching states */
+	PACED_SLOTS = 4,       /* in a view timeout, at least: see apply_pace_charge() */
 	ADAPT_TIMEOUTS = 1000, /* in which a cluster must adapt to a slow network */
 	CONFINED_TIMEOUTS = 20,
 	SPEED_ROUNDS = 20,
@@ -44,6 +45,7 @@ static struct play {
 	uint64_t drained_ns; /* messages and writes that faults have delayed are through by then */
 	replica_set cut_off; /* replicas that clients will never reach again, mask */
 	replica_set slow;    /* replicas whose disks stay slow, mask */
+	bool distant;	     /* some links stay slow, so speed is not judged */
 	replica_set reached; /* the one replica that clients still reach; 0: not so */
 	uint64_t proposed;   /* 1 + the highest view with a proposal */
 	const struct fault *full_load; /* that is being played; NULL: none */
@@ -378,6 +380,8 @@ degradation_excuse(struct sim *sim)
 	for (uint32_t i = 1; i <= views; i++)
 		timeouts += UINT64_C(1)
 			    << min_u64(sim->report->view_max + i, BACKOFF_DOUBLINGS_MAX);
+	/* That may happen in each instance. And the leader slows down while such a node lags. */
+	timeouts = timeouts * sim->options.instances + sim->options.clients / PACED_SLOTS;
 	sim->service.excused = max_u64(sim->service.excused, timeouts);
 }
 
@@ -388,6 +392,12 @@ lasting_admit(struct sim *sim, const struct fault *f)
 	replica_set clients = set_range(sim->replicas_count, sim->clients_count);
 	replica_set node = (f->from & clients) != 0 ? f->to : f->from;
 	replica_set others = set_below(sim->replicas_count) & ~node;
+	/* Distance is no fault. */
+	if (sim->config->search && f->kind == FAULT_SLOW &&
+	    f->amount <= sim->options.view_timeout_ns / SWARM_DISTANT_PART) {
+		play.distant = true;
+		return true;
+	}
 	/* Clients need to reach only one replica, which then has to stay. */
 	if (sim->config->search && f->from == clients && set_count(node) > 1) {
 		if (sim->service.impaired != 0 || play.reached != 0 || (others & ~sim->core) != 0)
@@ -787,11 +797,13 @@ swarm_drive(struct sim *sim)
 			core_settle(sim);
 		obligation_await(sim);
 		trace_note(sim, "all clients are answered, and ask again");
-		latency_judge(sim);
+		if (!play.distant)
+			latency_judge(sim);
 	}
 	replica_set hindered = play.cut_off != 0 ? play.cut_off : play.slow;
-	if (hindered != 0 && play.reached == 0 && hindered == sim->service.impaired &&
-	    sim->liars == 0 && sim->options.clients <= 4 && !sim->config->protocol.known->rotates)
+	if (hindered != 0 && play.reached == 0 && !play.distant &&
+	    hindered == sim->service.impaired && sim->liars == 0 && sim->options.clients <= 4 &&
+	    !sim->config->protocol.known->rotates)
 		speed_judge(sim);
 	/* A search heals so often that most of its clusters only pass the next checkpoint. */
 	uint64_t intervals = sim->config->search && sim->config->seed % 3 != 0 ? 1 : 3;

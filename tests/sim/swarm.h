@@ -11,7 +11,8 @@
 
 #include "sim.h"
 
-enum { SWARM_SLOW_PART = 4 }; /* of the view timeout: a write to a disk that stays slow */
+enum { SWARM_SLOW_PART = 4 };	 /* of the view timeout: a write to a disk that stays slow */
+enum { SWARM_DISTANT_PART = 6 }; /* of the view timeout: the delay of a node that is far away */
 
 #define PICK(random, ...)                               \
 	((const uint32_t[]){__VA_ARGS__})[random_below( \

@@ -77,12 +77,13 @@ struct sequenced {
 	uint64_t life;	       /* of this view's sequencer; 0: not known yet */
 	uint64_t sequencer;    /* its index */
 	uint64_t sequencer_ns; /* when it last showed that it hears others */
-	uint64_t asked_ns;     /* when the leader first asked it for a session; 0: it has not */
-	uint64_t opened;       /* 1 + the last view in which this replica got one */
-	uint64_t stale_ns;     /* when a TICK of a past view last came */
-	bool slow;	       /* a session has come after its view, and no prompt one since */
-	bool announced;	       /* the leader has told its followers of `life` */
-	uint64_t synced;       /* the end of the log in the leader's last SYNC */
+	replica_set tried; /* the sequencers of the last views, which failed one after another */
+	uint64_t asked_ns; /* when the leader first asked it for a session; 0: it has not */
+	uint64_t opened;   /* 1 + the last view in which this replica got one */
+	uint64_t stale_ns; /* when a TICK of a past view last came */
+	bool slow;	   /* a session has come after its view, and no prompt one since */
+	bool announced;	   /* the leader has told its followers of `life` */
+	uint64_t synced;   /* the end of the log in the leader's last SYNC */
 	uint64_t synced_ns;
 	uint64_t begun_ns;  /* when this replica entered its view; 0: it is still in the first */
 	uint64_t detour_ns; /* when a request last came that was not sent to a sequencer */

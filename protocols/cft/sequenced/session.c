@@ -109,7 +109,18 @@ sequencer_probe(const struct vr *r, struct outbox *out)
 		sequenced_order(r, sequenced_sequencer(r), (struct sequencer_order){0}, out);
 }
 
-/* A leader needs a sequencer: first one is asked, then all. */
+/* First one sequencer is asked, then all. But those that views have failed with must not win. */
+static replica_set
+sequencers_asked(const struct vr *r)
+{
+	const struct sequenced *s = sequenced_of(r);
+	replica_set all = sequencers_all(&r->me.config);
+	bool early = s->asked_ns == 0 || r->me.now_ns - s->asked_ns < r->me.config.view_timeout_ns;
+	if (s->tried != 0 && early)
+		return all & ~s->tried;
+	return s->asked_ns != 0 ? all : sequenced_sequencer(r);
+}
+
 bool
 sequenced_may_begin(struct vr *r, struct outbox *out)
 {
@@ -120,10 +131,8 @@ sequenced_may_begin(struct vr *r, struct outbox *out)
 		sequenced_relays_repeat(r);
 		return true;
 	}
-	bool again = sequenced_of(r)->asked_ns != 0;
-	sequenced_order(r, again ? sequencers_all(&r->me.config) : sequenced_sequencer(r),
-	    (struct sequencer_order){0}, out);
-	if (!again)
+	sequenced_order(r, sequencers_asked(r), (struct sequencer_order){0}, out);
+	if (sequenced_of(r)->asked_ns == 0)
 		sequenced_of(r)->asked_ns = max_u64(r->me.now_ns, 1);
 	return false;
 }
@@ -146,9 +155,14 @@ sequenced_session_ns(const struct vr *r)
 void
 sequenced_on_leave(struct vr *r)
 {
-	sequenced_of(r)->life = 0;
-	sequenced_of(r)->asked_ns = 0;
-	sequenced_of(r)->sequencer++;
+	struct sequenced *s = sequenced_of(r);
+	if (s->life != 0)
+		s->tried |= sequenced_sequencer(r);
+	if (r->backoff.doublings == 0 || s->tried == sequencers_all(&r->me.config))
+		s->tried = 0;
+	s->life = 0;
+	s->asked_ns = 0;
+	s->sequencer++;
 }
 
 replica_set

@@ -223,6 +223,9 @@ requests_spread(struct requests *q, struct outbox *out)
 	/* The oldest may be authentic only here, so every second turn goes round the pool. */
 	uint32_t at = q->spreads != 0 && q->spreads % 2 == 0 ? spread_next(q) : q->pool.first;
 	q->pool.cells[at - 1].spread = true;
-	outbox_relay(out, outbox_send(out, others), pool_request(&q->pool, at - 1));
+	struct send *send = outbox_send(out, others);
+	outbox_relay(out, send, pool_request(&q->pool, at - 1));
+	/* While one state transfer follows another, whatever waits for the disk never leaves. */
+	send->flags |= SEND_FREE;
 	return true;
 }

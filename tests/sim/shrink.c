@@ -220,6 +220,9 @@ shrink(const struct sim_config *config, struct schedule *shortest, uint32_t runs
 	sim_run(&s.config, &report);
 	s.violation = report.violation;
 	s.config.planned = NULL;
+	/* Without the fault that slows the network down, a run at full load would take minutes. */
+	if (strncmp(report.violation, "progress", 8) != 0)
+		s.config.load_steps_max = 2 * report.events;
 	items_shrink(&s, shortest, config->search ? FIRST_MISSES_MAX : UINT32_MAX);
 	if (config->search) {
 		steps_shrink(&s, shortest);

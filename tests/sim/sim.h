@@ -193,10 +193,11 @@ struct sim_config {
 	uint32_t plot;	  /* see struct fault_model */
 	uint32_t attacks; /* of PRESET_ATTACKS: mask of enum strategy_kind; 0: drawn */
 	enum sim_workload workload;
-	uint32_t value_size_max;	       /* bytes, of the mix; 0: drawn */
-	uint64_t operations;		       /* asked for in all, by all clients; 0: drawn */
-	uint64_t steps_max;		       /* events: more is no progress */
-	uint64_t audit_every;		       /* bursts of a node; 0: 1 */
+	uint32_t value_size_max; /* bytes, of the mix; 0: drawn */
+	uint64_t operations;	 /* asked for in all, by all clients; 0: drawn */
+	uint64_t steps_max;	 /* events: more is no progress */
+	uint64_t load_steps_max; /* further ones under a load without a pause; 0: enough for any */
+	uint64_t audit_every;	 /* bursts of a node; 0: 1 */
 	const struct sim_script *script;       /* NULL: none */
 	const struct sim_surroundings *around; /* NULL: drawn */
 	const struct sim_settings *settings;   /* NULL: drawn, or (not `drawn`) as planned */

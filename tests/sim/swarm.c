@@ -300,6 +300,13 @@ elapse(struct sim *sim, uint64_t span_ns)
 		advance(sim, end_ns);
 }
 
+static uint64_t
+load_steps(const struct sim *sim)
+{
+	uint64_t given = sim->config->load_steps_max;
+	return given != 0 ? given : (uint64_t)ADAPT_TIMEOUTS * STEP_EVENTS;
+}
+
 /* False: the time is up first. */
 static bool
 advance_to_cue(struct sim *sim, enum fault_cue cue, uint64_t answers, uint64_t end_ns)
@@ -640,7 +647,7 @@ answers_await(struct sim *sim, uint64_t count)
 {
 	uint64_t end_ns = sim->now_ns + adapt_timeouts(sim) * sim->options.view_timeout_ns;
 	count += sim_answers_count(sim);
-	sim->steps_max += (uint64_t)ADAPT_TIMEOUTS * STEP_EVENTS;
+	sim->steps_max += load_steps(sim);
 	while (sim_answers_count(sim) < count && sim->now_ns < end_ns)
 		advance(sim, end_ns);
 	return sim_answers_count(sim) >= count;
@@ -703,7 +710,7 @@ full_load_judge(struct sim *sim, const struct fault *f)
 			return;
 	}
 	trace_note(sim, "all clients ask without a pause");
-	sim->steps_max += (uint64_t)ADAPT_TIMEOUTS * STEP_EVENTS;
+	sim->steps_max += load_steps(sim);
 	ask(sim, UINT32_MAX);
 	play.full_load = f;
 	each_client_await(sim, (uint32_t)f->amount);

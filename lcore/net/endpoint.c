@@ -279,10 +279,11 @@ copied(struct endpoint *e, const struct message_header *header)
 	return copy;
 }
 
+/* Others' messages, such as unverified votes, must leave room for the own ones. */
 static void
 loop_add(struct endpoint *e, struct rte_mbuf *m, bool own)
 {
-	if (e->loop_count == LOOP_MAX) {
+	if (e->loop_count >= (own ? LOOP_MAX : LOOP_MAX / 2)) {
 		e->counters.loop_full++;
 		buffer_free(&m, 1);
 		return;

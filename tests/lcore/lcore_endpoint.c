@@ -360,6 +360,22 @@ own_messages_are_bounded(void)
 }
 
 static void
+relays_leave_room_for_own_messages(void)
+{
+	open_endpoint(SELF);
+	for (uint32_t i = 0; i < OUTBOX_SENDS_MAX * 3 / 2; i++) {
+		struct send s = envelope(1u << SELF, 0, 3);
+		s.flags = i < OUTBOX_SENDS_MAX ? SEND_SEALED : 0;
+		io.transmit(io.self, &s, 1);
+		if (i == OUTBOX_SENDS_MAX - 1)
+			CU_ASSERT_EQUAL(
+			    endpoint_counters(endpoint)->loop_full, OUTBOX_SENDS_MAX / 2);
+	}
+	CU_ASSERT_EQUAL(endpoint_counters(endpoint)->loop_full, OUTBOX_SENDS_MAX / 2);
+	close_endpoint();
+}
+
+static void
 clients_are_found_by_slot(void)
 {
 	open_endpoint(SELF);
@@ -654,6 +670,7 @@ static const struct unit_story stories[] = {
     {"own messages come back in the next burst", own_messages_come_back_in_the_next_burst},
     {"only what was sealed here is our own", only_what_was_sealed_here_is_our_own},
     {"own messages are bounded", own_messages_are_bounded},
+    {"relays leave room for own messages", relays_leave_room_for_own_messages},
     {"clients are found by slot", clients_are_found_by_slot},
     {"as many replicas as there may be", as_many_replicas_as_there_may_be},
     {"empty envelopes are given back", empty_envelopes_are_given_back},

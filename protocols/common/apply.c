@@ -89,6 +89,12 @@ apply_moved(struct apply *a, const struct moved *moved, bool stable)
 	}
 }
 
+bool
+apply_is_outpaced(const struct apply *a)
+{
+	return a->moving && a->pace.misses > MISSES_MAX / 2;
+}
+
 void
 apply_pace_ask(struct apply *a, uint64_t misses, struct outbox *out)
 {

@@ -122,6 +122,8 @@ apply_transfer_idle_ns(const struct apply *a)
 /* EVENT_STATE. The new state is `stable` unless it is the result of a rollback. */
 void apply_moved(struct apply *a, const struct moved *moved, bool stable);
 
+/* Has the own transfer missed many checkpoints, although the leader was asked to slow down? */
+bool apply_is_outpaced(const struct apply *a);
 /* At the leader: another replica's transfer has missed so many checkpoints. */
 void apply_pace_ask(struct apply *a, uint64_t misses, struct outbox *out);
 /* How many slots the longest pause pays for. */

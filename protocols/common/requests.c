@@ -195,6 +195,10 @@ request_keep(struct requests *q, const struct message *m, replica_set orderer, s
 	if (q->pool.count == 0)
 		q->head_ns = q->me->now_ns;
 	uint32_t cell = c->cell != 0 ? pool_replace(&q->pool, c->cell - 1, m) : cell_take(q, c, m);
+	/* It may have been executed while the state was fetched: the cache knows. */
+	bool doubtful = !requests_is_settled(q, c);
+	if (doubtful)
+		replies_recall(m->header->sender, m->header->seq, out);
 	if (cell == UINT32_MAX) {
 		q->pool_full++;
 		relay_overflow(q, m, orderer, out);
@@ -203,11 +207,8 @@ request_keep(struct requests *q, const struct message *m, replica_set orderer, s
 	c->cell = cell + 1;
 	if (c->marked_in == q->round && m->header->seq <= c->marked)
 		pool_order(&q->pool, cell);
-	/* It may have been executed while the state was fetched: the cache knows. */
-	if (!requests_is_settled(q, c)) {
+	if (doubtful)
 		pool_doubt(&q->pool, cell);
-		replies_recall(m->header->sender, m->header->seq, out);
-	}
 	relay_first(q, cell, orderer, out);
 }
 

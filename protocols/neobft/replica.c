@@ -288,7 +288,8 @@ fetch_fits(const struct neobft *r, const struct message_header *h)
 	ROW(NEOBFT_PROBE, "PROBE", FROM_SELF, 0, true, disk_lag_on_probe(&r->lag, h->seq), \
 	    IGNORED) \
 	ROW(NEOBFT_PING, "PING", FROM_NOBODY, 0, false, IGNORED, IGNORED) \
-	ROW(NEOBFT_BACKLOG, "BACKLOG", FROM_NOBODY, 0, false, IGNORED, IGNORED)
+	ROW(NEOBFT_BACKLOG, "BACKLOG", FROM_NOBODY, 0, false, IGNORED, IGNORED) \
+	ROW(NEOBFT_PADDING, "PADDING", FROM_NOBODY, 0, false, IGNORED, IGNORED)
 
 #define TIMERS(ROW) \
 	ROW(WHEN(neobft_execute_ready(r)), neobft_execute_deliver(r, out)) \

@@ -131,8 +131,10 @@ struct source {
 	uint64_t heard_ns;
 	uint64_t answered; /* the last challenge that it echoed */
 	uint64_t answered_ns;
-	uint64_t ping_tick; /* the next PING is due at this tick */
-	bool doubted;	    /* a TICK of another life was challenged in this tick */
+	uint64_t life_tick;    /* the tick at which this life was first believed */
+	uint64_t padding_tick; /* that of the latest PADDING that it echoed */
+	uint64_t ping_tick;    /* the next PING is due at this tick */
+	bool doubted;	       /* a TICK of another life was challenged in this tick */
 };
 
 /* A place of the log: an ORDERED, as it came. */
@@ -349,6 +351,9 @@ void neobft_source_ping(struct neobft *r, struct outbox *out);
 /* Has it both sent and received lately? */
 /* By the fast failure detector; by the one in force (common/leniency.h). */
 bool neobft_source_is_timely(const struct neobft *r, const struct source *s);
+/* By the lenient failure detector. */
+bool neobft_source_is_trusted(const struct neobft *r, const struct source *s);
+/* By the detector that decides at present. */
 bool neobft_source_is_alive(const struct neobft *r, const struct source *s);
 /* Passes a client's request on to the view's sequencer, which alone can authenticate it. */
 void neobft_source_relay(

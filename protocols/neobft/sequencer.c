@@ -172,8 +172,10 @@ screen(const void *self, const struct message *m, struct claims *claims)
 {
 	const struct sequencer *s = self;
 	const struct message_header *h = m->header;
-	if (h->type == NEOBFT_PING || h->type == NEOBFT_PROBE || h->type == NEOBFT_BACKLOG) {
-		if (h->sender >= s->config.replicas_count || m->body_size != 0 ||
+	bool padded = h->type == NEOBFT_PADDING;
+	if (h->type == NEOBFT_PING || h->type == NEOBFT_PROBE || h->type == NEOBFT_BACKLOG ||
+	    padded) {
+		if (h->sender >= s->config.replicas_count || (m->body_size != 0) != padded ||
 		    h->proof != PROOF_MAC)
 			return VERDICT_DROP;
 		claims_add_message(claims, m, h->sender, 0);
@@ -340,7 +342,7 @@ probe_order(struct sequencer *s, uint64_t now_ns, struct outbox *out)
 	send_kept(s, s->number, s->everybody, out);
 }
 
-/* To all, or in answer to the event's PING. */
+/* To all, or in answer to the event's PING or PADDING. */
 static void
 tick(struct sequencer *s, const struct event *event, struct outbox *out)
 {
@@ -506,6 +508,8 @@ on_message(struct sequencer *s, const struct event *event, struct outbox *out)
 		on_probe(s, h);
 	} else if (h->type == NEOBFT_PING) {
 		on_ping(s, event, out);
+	} else if (h->type == NEOBFT_PADDING) {
+		tick(s, event, out);
 	} else if (h->type == NEOBFT_BACKLOG) {
 		if (h->view == s->life)
 			neobft_reports_add_backlog(&s->reports, h);

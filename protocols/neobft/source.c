@@ -2,8 +2,9 @@
 /*
  * What a replica knows of the sequencers. A life is a random number, so lives have no order, and
  * anybody can replay a TICK. A replica therefore believes in a life only when a TICK of it echoes a
- * fresh challenge from its own PING. The echo also shows that the sequencer can receive. See
- * replica.h. One core.
+ * fresh challenge from its own PING. The echo also shows that the sequencer can receive. That of a
+ * PADDING shows how soon it answers a whole frame, as in path MTU discovery (RFC 8899). An
+ * unanswered request shows nothing, since it may be forged. See replica.h. One core.
  */
 #include "protocols/neobft/replica.h"
 
@@ -11,6 +12,7 @@ enum {
 	PING_TICKS = 8,	       /* between two PINGs to a sequencer that answers */
 	SILENCE_DOUBLINGS = 1, /* of the view timeout: latency does not stretch gaps */
 	UNANSWERED_FACTOR = 2, /* a round trip is lost more often than a TICK */
+	OUTPACED_TIMEOUTS = 6, /* by which a sequencer may answer later than another */
 };
 
 /* A new view's log may have no room until its starting state is stable, if that ever is. */
@@ -64,12 +66,35 @@ ping_send(struct neobft *r, uint32_t index, const struct source *echoed, struct 
 	member_send(&r->me, to, &draft, out);
 }
 
+/* One sequencer per tick. The challenge is the tick's complement, and so unlike any PING's. */
+static void
+padding_send(const struct neobft *r, struct outbox *out)
+{
+	const struct protocol_config *config = &r->me.config;
+	uint32_t index = (uint32_t)(r->tick % max_u32(PING_TICKS, config->sequencers_count));
+	if (config->sequencers_count == 1 || index >= config->sequencers_count)
+		return;
+	uint32_t beside =
+	    (uint32_t)sizeof(struct message_header) + proof_size(PROOF_MAC, config->replicas_count);
+	const struct draft draft = {
+	    .type = NEOBFT_PADDING,
+	    .proof = PROVEN_BY(PROOF_MAC),
+	    .seq = r->nonce + ~r->tick,
+	    .flags = SEND_FREE,
+	    .body_size = (out->sends[out->sends_count].capacity - beside) & ~7u,
+	};
+	replica_set to = replica_bit(config->replicas_count + index);
+	memset(member_send(&r->me, to, &draft, out), 0, draft.body_size);
+}
+
 static void
 echo_take(struct neobft *r, struct source *s, uint64_t life, const struct tick *tick)
 {
 	uint64_t challenge = tick->challenge - r->nonce;
-	bool fresh = tick->asker == replica_mark(r->me.config.self) && challenge > s->answered &&
-		     challenge <= r->challenges;
+	bool own = tick->asker == replica_mark(r->me.config.self);
+	bool fresh = own && challenge > s->answered && challenge <= r->challenges;
+	if (own && ~challenge <= r->tick)
+		s->padding_tick = max_u64(s->padding_tick, ~challenge);
 	bool gone = r->me.now_ns - s->heard_ns > r->me.config.view_timeout_ns;
 	if (!fresh && (RULE(NEOBFT_TICKS_BELIEVED) || life == s->life || (life < s->life && !gone)))
 		return;
@@ -78,7 +103,7 @@ echo_take(struct neobft *r, struct source *s, uint64_t life, const struct tick *
 	 * and the answers that replayed TICKs cause must not put off the next one again and again.
 	 */
 	if (life != s->life)
-		*s = (struct source){.life = life};
+		*s = (struct source){.life = life, .life_tick = r->tick};
 	else if (r->tick >= s->ping_tick)
 		s->ping_tick = r->tick + PING_TICKS;
 	leniency_gaps_note(&r->leniency, &s->answer_gaps, &r->me, s->answered_ns);
@@ -123,6 +148,7 @@ neobft_source_ping(struct neobft *r, struct outbox *out)
 		if (r->tick >= s->ping_tick)
 			ping_send(r, i, old ? &(struct source){.life = s->life} : s, out);
 	}
+	padding_send(r, out);
 }
 
 uint64_t
@@ -131,8 +157,8 @@ neobft_read_ns(const struct neobft *r)
 	return disk_lag_is_long(&r->lag, &r->me) ? r->lag.busy_ns : r->me.now_ns;
 }
 
-bool
-neobft_source_is_timely(const struct neobft *r, const struct source *s)
+static bool
+is_answering(const struct neobft *r, const struct source *s)
 {
 	uint32_t doublings =
 	    r->backoff.doublings < SILENCE_DOUBLINGS ? r->backoff.doublings : SILENCE_DOUBLINGS;
@@ -142,11 +168,36 @@ neobft_source_is_timely(const struct neobft *r, const struct source *s)
 	       (neobft_read_ns(r) <= s->answered_ns + unanswered_ns || !RULE(NEOBFT_DEAF_KEPT));
 }
 
+/* A sequencer that is slow, or loses long frames, is given up only for a better one. */
+static bool
+is_outpaced(const struct neobft *r, const struct source *s, uint64_t timeouts)
+{
+	uint64_t tick =
+	    max_u64(s->padding_tick, s->life_tick) + timeouts * NEOBFT_TICKS_PER_TIMEOUT;
+	for (uint32_t i = 0; i < r->me.config.sequencers_count; i++) {
+		if (r->sources[i].padding_tick > tick && is_answering(r, &r->sources[i]))
+			return true;
+	}
+	return false;
+}
+
+bool
+neobft_source_is_timely(const struct neobft *r, const struct source *s)
+{
+	return is_answering(r, s) && !is_outpaced(r, s, OUTPACED_TIMEOUTS);
+}
+
+bool
+neobft_source_is_trusted(const struct neobft *r, const struct source *s)
+{
+	return leniency_trusts(&r->me, s->answered_ns) && !is_outpaced(r, s, LENIENCY_TIMEOUTS);
+}
+
 bool
 neobft_source_is_alive(const struct neobft *r, const struct source *s)
 {
 	return neobft_source_is_timely(r, s) ||
-	       (leniency_applies(&r->leniency) && leniency_trusts(&r->me, s->answered_ns));
+	       (leniency_applies(&r->leniency) && neobft_source_is_trusted(r, s));
 }
 
 void

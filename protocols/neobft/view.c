@@ -591,7 +591,7 @@ is_disputed(const struct neobft *r)
 		    (disk_hangs(r, p) && leniency_trusts(&r->me, p->stuck_ns)))
 			return true;
 	}
-	return !neobft_source_is_timely(r, s) && leniency_trusts(&r->me, s->answered_ns);
+	return !neobft_source_is_timely(r, s) && neobft_source_is_trusted(r, s);
 }
 
 void

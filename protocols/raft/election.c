@@ -182,9 +182,13 @@ raft_starved_ns(const struct raft *r)
 	uint64_t since_ns = r->requests.pool.count > 0 ? request_due_ns(r) : r->me.now_ns;
 	if (r->following.owed > r->log.committed)
 		since_ns = min_u64(since_ns, r->following.owed_ns);
-	if (r->recovering || r->apply.moving)
+	if (r->recovering)
 		return 0;
-	return r->me.now_ns - max_u64(since_ns, r->following.since_ns);
+	uint64_t waited_ns = r->me.now_ns - max_u64(since_ns, r->following.since_ns);
+	/* Nothing is served here during a state transfer, which is no fault while it advances. */
+	if (r->apply.moving && !apply_is_outpaced(&r->apply))
+		return min_u64(waited_ns, apply_transfer_idle_ns(&r->apply));
+	return waited_ns;
 }
 
 /* Heartbeats and probes are short, and may still flow when requests and entries are lost. */

@@ -80,6 +80,7 @@ raft_become_leader(struct raft *r, struct outbox *out)
 	r->supporters = raft_self(r);
 	memset(&r->leading, 0, sizeof(r->leading));
 	r->leading.noop_index = r->log.last;
+	r->leading.matched_ns = r->me.now_ns;
 	log_seal(&r->log, (struct log_id){r->log.last, r->me.view});
 	log_journal_bounds(&r->journal, out);
 	apply_requeue(&r->apply, &r->log, &r->requests);
@@ -234,6 +235,8 @@ raft_on_append_reply(struct raft *r, const struct message_header *h, struct outb
 		r->leading.commit_urgent = max_u64(r->leading.commit_urgent, h->seq);
 	if (h->seq < r->log.committed)
 		r->leading.laggard_ns = r->me.now_ns;
+	if (h->seq > r->leading.progress.match[h->sender])
+		r->leading.matched_ns = r->me.now_ns;
 	round_answered(r, h->sender, reply->round);
 	match_advance(r, h->sender, h->seq, out);
 	if ((r->leading.successor & replica_bit(h->sender)) != 0 && h->seq == r->log.last &&
@@ -250,17 +253,21 @@ raft_on_append_reply(struct raft *r, const struct message_header *h, struct outb
  * The sibling's leader may instead be a follower that waits for slow entries, which each new term
  * voids. So while a laggard answers, each futile handover doubles the wait. A leader that was
  * deposed lately may be what stalls the sibling, and does not get this instance back.
+ *
+ * A leader whose entries never reach a laggard hands over too, since a sibling may need that one.
  */
 static void
 stall_watch(struct raft *r)
 {
-	enum { STALL_TIMEOUTS = 2, STALL_DOUBLINGS = 5, SHUN_TIMEOUTS = 64 };
+	enum { STALL_TIMEOUTS = 2, STALL_DOUBLINGS = 5, STARVE_TIMEOUTS = 8, SHUN_TIMEOUTS = 64 };
 	struct raft_leading *l = &r->leading;
 	if (r->stalls.executed != r->apply.executed)
 		r->stalls = (struct raft_stalls){.executed = r->apply.executed};
 	bool lags = r->me.now_ns - l->laggard_ns < r->timeout_ns;
 	uint64_t wait_ns = STALL_TIMEOUTS * r->timeout_ns << (lags ? r->stalls.count : 0);
-	if (r->apply.executed != l->executed || r->apply.executed == r->log.committed)
+	bool starves = lags && raft_has_siblings(r) &&
+		       r->me.now_ns - l->matched_ns > STARVE_TIMEOUTS * r->timeout_ns;
+	if (r->apply.executed != l->executed || (r->apply.executed == r->log.committed && !starves))
 		l->stalled_ns = 0;
 	else if (l->stalled_ns == 0)
 		l->stalled_ns = r->me.now_ns;

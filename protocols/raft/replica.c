@@ -227,6 +227,7 @@ step(void *self, const struct event *event, struct outbox *out)
 		begin(r, out);
 	if (event->type == EVENT_TIMEOUT) {
 		r->me.wall_us = vitals_wall_us(&r->vitals, &r->reads, event, out);
+		apply_transfer_follow(&r->apply, event);
 		if (raft_has_siblings(r)) {
 			r->leading.needed = max_u64(r->leading.needed, event->frontier);
 			raft_frontier_follow(r, event->frontier);

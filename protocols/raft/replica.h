@@ -52,6 +52,7 @@ struct raft_leading {
 	uint64_t executed;    /* at the last tick */
 	uint64_t stalled_ns;  /* since when committed entries have waited in vain; 0: they do not */
 	uint64_t laggard_ns;  /* when a follower last answered that lacks committed entries */
+	uint64_t matched_ns;  /* when a follower last acknowledged more */
 	struct progress progress;
 	uint64_t rounds[BFT_REPLICAS_MAX]; /* the highest that each replica has answered */
 	struct {

@@ -333,6 +333,18 @@ search_outage_ending(struct drawer *d)
 	}
 }
 
+/* The healthy node that has taken over loses a view, too, and so may be shunned. */
+static void
+successor_fail(struct drawer *d)
+{
+	add(d, (struct fault){.kind = FAULT_LOAD, .amount = 1});
+	wait_for(d, CUE_ANSWERED);
+	step_now(d, 1);
+	unheard_add(d, d->replicas, sim_normal_case(d->sim) | FAULT_ORDERED);
+	add(d, (struct fault){.kind = FAULT_LOAD, .amount = d->sim->options.clients});
+	wait_ns(d, (2 + below(d, 16)) * d->timeout_ns);
+}
+
 void
 search_degradation_ending(struct drawer *d)
 {
@@ -344,15 +356,8 @@ search_degradation_ending(struct drawer *d)
 		f = (struct fault){
 		    .kind = FAULT_BACKLOG, .amount = (2 + below(d, 40)) * d->timeout_ns};
 	uint32_t ways = PICK(&d->random, 1, 2, 3); /* out, in, both */
-	/* Instances that are for benchmarks only can block each other: docs/protocols/raft.md. */
-	if (d->sim->options.instances > 1 && !d->model->byzantine &&
-	    (d->sim->config->protocol.protocol->accepts & ACCEPTS_BENCHMARK_INSTANCES) != 0)
-		return;
-	if (d->model->sequencers_count > 1 && chance(d, 30)) {
+	if (d->model->sequencers_count > 1 && chance(d, 30))
 		node = one_of(d, d->sequencers);
-		/* A Byzantine mode trusts its sequencer to number what clients send. */
-		ways = d->model->byzantine ? 1 : ways;
-	}
 	if (chance(d, 50)) {
 		search_earlier_faults_end(d);
 		wait_for(d, CUE_ANSWERED);
@@ -365,8 +370,8 @@ search_degradation_ending(struct drawer *d)
 			lasting_add(d, f);
 	}
 	/* That node may be nearer than one which has to take its place. */
+	replica_set peers = (node & d->sequencers) != 0 ? d->sequencers : d->replicas;
 	if (chance(d, 50)) {
-		replica_set peers = (node & d->sequencers) != 0 ? d->sequencers : d->replicas;
 		f = (struct fault){
 		    .kind = FAULT_SLOW, .from = one_of(d, peers & ~node), .to = d->all};
 		f.amount = d->timeout_ns / SWARM_DISTANT_PART >> below(d, 2);
@@ -374,9 +379,14 @@ search_degradation_ending(struct drawer *d)
 		lasting_add(d,
 		    (struct fault){.kind = f.kind, .from = f.to, .to = f.from, .amount = f.amount});
 	}
-	if (d->model->faults > 1 && chance(d, 50))
-		lasting_add(d, (struct fault){.kind = FAULT_CRASH, .from = one_of(d, d->replicas)});
+	bool spare = peers == d->sequencers ? set_count(peers) > 2 : d->model->faults > 1;
+	if (spare && chance(d, 50)) {
+		lasting_add(
+		    d, (struct fault){.kind = FAULT_CRASH, .from = one_of(d, peers & ~node)});
+	}
 	add(d, (struct fault){.kind = FAULT_LOAD, .amount = below(d, 3) * d->sim->options.clients});
+	if (chance(d, 30))
+		successor_fail(d);
 }
 
 void

@@ -424,8 +424,6 @@ lasting_admit(struct sim *sim, const struct fault *f)
 	replica_set replica = node & set_below(sim->replicas_count);
 	sim->steps.lost |= replica;
 	sim->service.impaired |= node & (replica | ~sim->liars); /* twins do not count again */
-	if (f->kind == FAULT_BLACK_HOLE || f->kind == FAULT_BACKLOG)
-		degradation_excuse(sim);
 	if (f->from == clients)
 		play.cut_off |= replica;
 	else if (f->kind == FAULT_SLOW_DISK &&
@@ -538,6 +536,8 @@ heal(struct sim *sim)
 	uint64_t horizon_ns = sim->now_ns;
 	for (uint32_t i = 0; i < sim->active_count; i++) {
 		const struct fault *f = &sim->schedule.list[sim->active[i]];
+		if (f->kind == FAULT_BLACK_HOLE || f->kind == FAULT_BACKLOG)
+			degradation_excuse(sim);
 		if (f->end_ns == FAULT_NEVER)
 			continue;
 		if (f->kind == FAULT_JITTER || f->kind == FAULT_SLOW ||

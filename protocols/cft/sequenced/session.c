@@ -156,6 +156,9 @@ void
 sequenced_on_leave(struct vr *r)
 {
 	struct sequenced *s = sequenced_of(r);
+	/* A dead one is never tried, so one that fails again also begins a new round. */
+	if (s->life != 0 && (s->tried & sequenced_sequencer(r)) != 0)
+		s->tried = 0;
 	if (s->life != 0)
 		s->tried |= sequenced_sequencer(r);
 	if (r->backoff.doublings == 0 || s->tried == sequencers_all(&r->me.config))

@@ -195,7 +195,8 @@ vr_probe_on_complaint(struct vr *r)
 
 /*
  * A backup that waits for nothing runs no view timer, but the others may need it for a majority.
- * While one of them complains it probes the primary, and joins in if that stays silent.
+ * While one of them complains it probes the primary, and joins in if that stays silent. So does one
+ * whose state transfers keep failing, since it cannot tell which requests are served.
  */
 static void
 complaints_tick(struct vr *r, struct outbox *out)
@@ -205,7 +206,8 @@ complaints_tick(struct vr *r, struct outbox *out)
 		       r->vitals.peers[vr_primary(r)].fit_ns > r->complaints.last_ns;
 	if (refuted || !r->active || vr_leads(r) || r->wanted > r->me.view || !helps)
 		r->complaints.last_ns = 0;
-	uint64_t since_ns = max_u64(r->complaints.first_ns, r->vitals.peers[vr_primary(r)].fit_ns);
+	uint64_t fit_ns = apply_is_outpaced(&r->apply) ? 0 : r->vitals.peers[vr_primary(r)].fit_ns;
+	uint64_t since_ns = max_u64(r->complaints.first_ns, fit_ns);
 	/* As for a request, a primary that is only slow gets the doubled timeout. */
 	uint64_t most_ns = since_ns + backoff_timeout_ns(&r->backoff, &r->me);
 	if (r->complaints.last_ns != 0 && r->me.now_ns - since_ns > r->me.config.view_timeout_ns &&

@@ -21,6 +21,12 @@ if arm64
   add_project_arguments('-fsigned-char', '-ffp-contract=off', language: 'c')
 endif
 add_project_arguments('-march=' + march, language: 'c')
+# These warnings depend on how gcc optimises for a CPU, and must not stop a build on an untried one.
+if get_option('march') == 'native' and cc.get_id() == 'gcc'
+  add_project_arguments(cc.get_supported_arguments('-Wno-error=maybe-uninitialized',
+    '-Wno-error=array-bounds', '-Wno-error=stringop-overflow', '-Wno-error=stringop-overread'),
+    language: 'c')
+endif
 # clang 19 warns of sums of constants of two enumerations: here they are sizes.
 add_project_arguments(cc.get_supported_arguments('-Wno-enum-enum-conversion',
   '-Wno-enum-float-conversion', '-Wno-enum-compare-conditional'), language: 'c')

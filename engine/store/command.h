@@ -239,7 +239,7 @@ commands_append(uint8_t *op, uint32_t size, uint32_t capacity, enum command_id i
     const struct command_argument *arguments, uint32_t arguments_count)
 {
 	uint64_t need = command_header_size(arguments_count);
-	for (uint32_t i = 0; i < arguments_count; i++)
+	for (uint32_t i = 0; i < arguments_count && need <= capacity; i++)
 		need += COMMAND_ARGUMENT_HEADER_SIZE + (uint64_t)arguments[i].size;
 	if (need > capacity - size)
 		return 0;

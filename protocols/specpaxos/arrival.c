@@ -344,8 +344,10 @@ awaits_commit(const struct vr *r, const struct delivery *d)
 	 */
 	if (r->requests.pool.count == 0 || requests_pending(&r->requests, request->sender) == NULL)
 		return false;
-	return vr_view_is_doubted(r) ||
-	       r->me.now_ns - r->requests.head_ns > r->me.config.view_timeout_ns / OVERDUE_PART;
+	bool undone = sequenced_of(r)->undone_ns > sequenced_of(r)->begun_ns;
+	bool overdue =
+	    r->me.now_ns - r->requests.head_ns > r->me.config.view_timeout_ns / OVERDUE_PART;
+	return vr_view_is_doubted(r) || (undone && overdue);
 }
 
 bool

@@ -86,6 +86,7 @@ struct sequenced {
 	uint64_t synced;   /* the end of the log in the leader's last SYNC */
 	uint64_t synced_ns;
 	uint64_t begun_ns;  /* when this replica entered its view; 0: it is still in the first */
+	uint64_t undone_ns; /* when it last rolled back */
 	uint64_t detour_ns; /* when a request last came that was not sent to a sequencer */
 	struct admission admission;
 	uint64_t relays;	     /* sent so far */

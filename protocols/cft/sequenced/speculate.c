@@ -20,6 +20,7 @@ sequenced_undo(struct vr *r, struct outbox *out)
 	r->apply.delivered = r->apply.checkpoint;
 	s->checkpoints_count = 0;
 	s->rollbacks++;
+	s->undone_ns = r->me.now_ns;
 }
 
 void

@@ -350,7 +350,8 @@ search_degradation_ending(struct drawer *d)
 {
 	replica_set node = chance(d, 80) ? ROLE_LEADER : one_of(d, d->replicas);
 	struct fault f = {.kind = FAULT_BLACK_HOLE};
-	f.amount = sizeof(struct message_header) + below(d, SHORT_BODY_SIZE_MAX << below(d, 3));
+	f.amount =
+	    sizeof(struct message_header) + below(d, (uint64_t)SHORT_BODY_SIZE_MAX << below(d, 3));
 	/* A doubled timeout would rightly put up with the delay. */
 	if (chance(d, 40) && d->sim->report->view_max == 0)
 		f = (struct fault){

@@ -176,7 +176,7 @@ is_outpaced(const struct neobft *r, const struct source *s, uint64_t timeouts)
 	    max_u64(s->padding_tick, s->life_tick) + timeouts * NEOBFT_TICKS_PER_TIMEOUT;
 	for (uint32_t i = 0; i < r->me.config.sequencers_count; i++) {
 		if (r->sources[i].padding_tick > tick && is_answering(r, &r->sources[i]))
-			return true;
+			return RULE(NEOBFT_DEAF_KEPT);
 	}
 	return false;
 }

@@ -198,8 +198,9 @@ leader_is_deaf(const struct raft *r, uint64_t latency_ns)
 	uint64_t wait_ns = RELAY_TIMEOUTS * r->me.config.view_timeout_ns +
 			   backoff_timeout_ns(&r->backoff, &r->me) +
 			   LATENCIES_PER_TIMEOUT * latency_ns;
-	return raft_starved_ns(r) > wait_ns ||
-	       vitals_is_deaf(&r->vitals, r->leader, r->following.since_ns);
+	bool starved = raft_starved_ns(r) > wait_ns && RULE(RAFT_LEADS_STALLED);
+	return (starved || vitals_is_deaf(&r->vitals, r->leader, r->following.since_ns)) &&
+	       RULE(RAFT_NO_CHECK_QUORUM);
 }
 
 /*

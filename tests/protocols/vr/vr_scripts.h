@@ -53,6 +53,7 @@ static const struct scenario older_entry_scenario = {
 	    {.type = VR_START_VIEW, VIEW(1), .act = SCENARIO_DROP},
 	    {.type = VR_PREPARE, VIEW(1), .act = SCENARIO_DROP},
 	    {.type = MESSAGE_REQUEST, .from = ~R(3), .to = R(1), .until = 8, .act = SCENARIO_DROP},
+	    {.type = VR_DO_VIEW_CHANGE, .from = R(1), VIEW(2), .act = SCENARIO_DROP},
 	    {.type = VR_PREPARE, .from = R(2), VIEW(2), .act = SCENARIO_DROP},
 	    {.type = VR_COMMIT, VIEW(2), .act = SCENARIO_DROP, .optional = true},
 	    {.act = SCENARIO_FAULT,

@@ -57,7 +57,7 @@ struct mysticeti_status {
 	uint64_t slot; /* the last committed leader slot */
 	uint64_t stable;
 	uint64_t nonce; /* not 0: the sender has lost its memory, and asks for a FLOOR */
-	uint64_t floor; /* not 0: it recovers once a leader above this round commits */
+	uint64_t floor; /* not 0: it awaits the commit of a leader above this round */
 };
 static_assert(sizeof(struct mysticeti_status) == 32, "no padding");
 

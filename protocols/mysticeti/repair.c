@@ -41,11 +41,13 @@ status_number(const struct mysticeti *r)
 static void
 status_send(const struct mysticeti *r, replica_set to, struct outbox *out)
 {
+	/* The floor keeps the rounds going, whose checkpoints could outpace a state transfer. */
+	bool urges = r->restart.recovering && !r->checkpoints.moving;
 	const struct mysticeti_status status = {
 	    .slot = r->order.cursor.slot,
 	    .stable = r->checkpoints.stable,
 	    .nonce = r->restart.recovering && r->restart.floor == 0 ? r->restart.nonce : 0,
-	    .floor = r->restart.recovering ? r->restart.floor : 0,
+	    .floor = urges ? r->restart.floor : 0,
 	};
 	const struct draft draft = {.type = MYSTICETI_STATUS,
 	    .flags = SEND_FREE,

@@ -131,8 +131,7 @@ struct source {
 	uint64_t heard_ns;
 	uint64_t answered; /* the last challenge that it echoed */
 	uint64_t answered_ns;
-	uint64_t life_tick;    /* the tick at which this life was first believed */
-	uint64_t padding_tick; /* that of the latest PADDING that it echoed */
+	uint64_t padding_tick; /* the tick of the latest PADDING that it echoed; 0: none */
 	uint64_t ping_tick;    /* the next PING is due at this tick */
 	bool doubted;	       /* a TICK of another life was challenged in this tick */
 };
@@ -221,9 +220,10 @@ struct neobft {
 	bool arrived; /* `fetching` is the state of `next`, and only its snapshot is awaited */
 
 	/* Recovery. */
-	uint64_t nonce;	     /* of this life */
-	uint64_t challenges; /* PINGs sent */
-	uint64_t probe;	     /* the slot of the own PROBE; 0: it has none */
+	uint64_t nonce;		   /* of this life */
+	uint64_t challenges;	   /* PINGs sent */
+	uint64_t retried_until_ns; /* so long clients count as waiting, after a retry */
+	uint64_t probe;		   /* the slot of the own PROBE; 0: it has none */
 	uint64_t probe_rank;
 	uint64_t former_wish; /* the highest view that a former life may have wished for */
 
@@ -356,8 +356,7 @@ bool neobft_source_is_trusted(const struct neobft *r, const struct source *s);
 /* By the detector that decides at present. */
 bool neobft_source_is_alive(const struct neobft *r, const struct source *s);
 /* Passes a client's request on to the view's sequencer, which alone can authenticate it. */
-void neobft_source_relay(
-    const struct neobft *r, const struct message_header *h, struct outbox *out);
+void neobft_source_relay(struct neobft *r, const struct message_header *h, struct outbox *out);
 
 /* ---- log.c ---------------------------------------------------------------------- */
 

@@ -175,7 +175,7 @@ screen(const void *self, const struct message *m, struct claims *claims)
 	bool padded = h->type == NEOBFT_PADDING;
 	if (h->type == NEOBFT_PING || h->type == NEOBFT_PROBE || h->type == NEOBFT_BACKLOG ||
 	    padded) {
-		if (h->sender >= s->config.replicas_count || (m->body_size != 0) != padded ||
+		if (h->sender >= s->config.replicas_count || (m->body_size != 0 && !padded) ||
 		    h->proof != PROOF_MAC)
 			return VERDICT_DROP;
 		claims_add_message(claims, m, h->sender, 0);

@@ -9,10 +9,12 @@
 #include "protocols/neobft/replica.h"
 
 enum {
-	PING_TICKS = 8,	       /* between two PINGs to a sequencer that answers */
-	SILENCE_DOUBLINGS = 1, /* of the view timeout: latency does not stretch gaps */
-	UNANSWERED_FACTOR = 2, /* a round trip is lost more often than a TICK */
-	OUTPACED_TIMEOUTS = 6, /* by which a sequencer may answer later than another */
+	PING_TICKS = 8,		/* between two PINGs to a sequencer that answers */
+	SILENCE_DOUBLINGS = 1,	/* of the view timeout: latency does not stretch gaps */
+	UNANSWERED_FACTOR = 2,	/* a round trip is lost more often than a TICK */
+	OUTPACED_TIMEOUTS = 6,	/* by which a sequencer may answer later than another */
+	RETRY_AGE_TIMEOUTS = 2, /* of a view, before which retries may be due to its start */
+	RETRY_TIMEOUTS = 8,	/* for which a retry shows that clients wait */
 };
 
 /* A new view's log may have no room until its starting state is stable, if that ever is. */
@@ -66,7 +68,10 @@ ping_send(struct neobft *r, uint32_t index, const struct source *echoed, struct 
 	member_send(&r->me, to, &draft, out);
 }
 
-/* One sequencer per tick. The challenge is the tick's complement, and so unlike any PING's. */
+/*
+ * One sequencer per tick. The challenge is the tick's complement, and so unlike any PING's. It is
+ * empty until one is echoed, since older releases echo none.
+ */
 static void
 padding_send(const struct neobft *r, struct outbox *out)
 {
@@ -76,12 +81,13 @@ padding_send(const struct neobft *r, struct outbox *out)
 		return;
 	uint32_t beside =
 	    (uint32_t)sizeof(struct message_header) + proof_size(PROOF_MAC, config->replicas_count);
+	uint32_t room = (out->sends[out->sends_count].capacity - beside) & ~7u;
 	const struct draft draft = {
 	    .type = NEOBFT_PADDING,
 	    .proof = PROVEN_BY(PROOF_MAC),
 	    .seq = r->nonce + ~r->tick,
 	    .flags = SEND_FREE,
-	    .body_size = (out->sends[out->sends_count].capacity - beside) & ~7u,
+	    .body_size = r->sources[index].padding_tick != 0 ? room : 0,
 	};
 	replica_set to = replica_bit(config->replicas_count + index);
 	memset(member_send(&r->me, to, &draft, out), 0, draft.body_size);
@@ -103,7 +109,7 @@ echo_take(struct neobft *r, struct source *s, uint64_t life, const struct tick *
 	 * and the answers that replayed TICKs cause must not put off the next one again and again.
 	 */
 	if (life != s->life)
-		*s = (struct source){.life = life, .life_tick = r->tick};
+		*s = (struct source){.life = life};
 	else if (r->tick >= s->ping_tick)
 		s->ping_tick = r->tick + PING_TICKS;
 	leniency_gaps_note(&r->leniency, &s->answer_gaps, &r->me, s->answered_ns);
@@ -168,12 +174,16 @@ is_answering(const struct neobft *r, const struct source *s)
 	       (neobft_read_ns(r) <= s->answered_ns + unanswered_ns || !RULE(NEOBFT_DEAF_KEPT));
 }
 
-/* A sequencer that is slow, or loses long frames, is given up only for a better one. */
+/*
+ * A sequencer that is slow, or loses long frames, is given up only for a better one. And only while
+ * clients wait, since replicas may differ about which one that is.
+ */
 static bool
 is_outpaced(const struct neobft *r, const struct source *s, uint64_t timeouts)
 {
-	uint64_t tick =
-	    max_u64(s->padding_tick, s->life_tick) + timeouts * NEOBFT_TICKS_PER_TIMEOUT;
+	if (s->padding_tick == 0 || r->me.now_ns >= r->retried_until_ns)
+		return false;
+	uint64_t tick = s->padding_tick + timeouts * NEOBFT_TICKS_PER_TIMEOUT;
 	for (uint32_t i = 0; i < r->me.config.sequencers_count; i++) {
 		if (r->sources[i].padding_tick > tick && is_answering(r, &r->sources[i]))
 			return RULE(NEOBFT_DEAF_KEPT);
@@ -201,8 +211,12 @@ neobft_source_is_alive(const struct neobft *r, const struct source *s)
 }
 
 void
-neobft_source_relay(const struct neobft *r, const struct message_header *h, struct outbox *out)
+neobft_source_relay(struct neobft *r, const struct message_header *h, struct outbox *out)
 {
+	uint64_t timeout_ns = r->me.config.view_timeout_ns;
+	if ((h->view & BFT_WHOLE) != 0 && r->active &&
+	    r->me.now_ns - r->change_ns > RETRY_AGE_TIMEOUTS * timeout_ns)
+		r->retried_until_ns = r->me.now_ns + RETRY_TIMEOUTS * timeout_ns;
 	uint32_t index = neobft_sequencer_of(&r->me.config, r->me.view);
 	if (h->view >> BFT_ATTEMPT_SHIFT == 0 || (uint8_t)(h->view >> BFT_SEQUENCER_SHIFT) != index)
 		return;

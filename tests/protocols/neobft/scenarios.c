@@ -69,6 +69,38 @@ sequencer_is_deaf(void)
 }
 
 static void
+sites_differ_about_sequencers(void)
+{
+	tell((struct scenario){
+	    .story = "whole frames are lost between two sites, but all requests are short",
+	    .sequencers = 2,
+	    .rules = {{.type = NEOBFT_PADDING,
+			  .from = R(0) | R(1),
+			  .to = S(1),
+			  .like = has_body,
+			  .act = SCENARIO_DROP},
+		{.type = NEOBFT_PADDING,
+		    .from = R(2) | R(3),
+		    .to = S(0),
+		    .like = has_body,
+		    .act = SCENARIO_DROP}},
+	    .expect = view_kept,
+	});
+}
+
+static void
+older_sequencer_is_kept(void)
+{
+	tell((struct scenario){
+	    .story = "the sequencer echoes no PADDING, and clients retry through the replicas",
+	    .sequencers = 2,
+	    .rules = {{.type = NEOBFT_PADDING, .to = S(0), .lasting = true, .act = SCENARIO_DROP},
+		{.from = CLIENTS, .to = S(0), .lasting = true, .act = SCENARIO_DROP}},
+	    .expect = view_kept,
+	});
+}
+
+static void
 clients_reach_replicas_only(void)
 {
 	tell((struct scenario){
@@ -837,6 +869,8 @@ static const struct unit_story stories[] = {
     STORY(sequencer_clock_is_wrong),
     STORY(liar_backs_the_wrong_clock),
     STORY(sequencer_is_deaf),
+    STORY(sites_differ_about_sequencers),
+    STORY(older_sequencer_is_kept),
     STORY(clients_reach_replicas_only),
     STORY(ticks_are_replayed),
     STORY(replayed_ticks_displace_no_report),

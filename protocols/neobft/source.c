@@ -168,8 +168,12 @@ is_answering(const struct neobft *r, const struct source *s)
 {
 	uint32_t doublings =
 	    r->backoff.doublings < SILENCE_DOUBLINGS ? r->backoff.doublings : SILENCE_DOUBLINGS;
-	uint64_t silence_ns = (r->me.config.view_timeout_ns << doublings) + gaps_ns(&s->gaps);
-	uint64_t unanswered_ns = UNANSWERED_FACTOR * silence_ns + gaps_ns(&s->answer_gaps);
+	uint64_t plain_ns = r->me.config.view_timeout_ns << doublings;
+	uint64_t gap_ns = gaps_ns(&s->gaps);
+	uint64_t answer_gap_ns = gaps_ns(&s->answer_gaps);
+	/* Where PINGs travel in bursts, so do view changes, which then cost more than this wait. */
+	uint64_t silence_ns = plain_ns + max_u64(gap_ns, answer_gap_ns);
+	uint64_t unanswered_ns = UNANSWERED_FACTOR * (plain_ns + gap_ns) + answer_gap_ns;
 	return s->life != 0 && neobft_read_ns(r) <= s->heard_ns + silence_ns &&
 	       (neobft_read_ns(r) <= s->answered_ns + unanswered_ns || !RULE(NEOBFT_DEAF_KEPT));
 }
@@ -183,7 +187,8 @@ is_outpaced(const struct neobft *r, const struct source *s, uint64_t timeouts)
 {
 	if (s->padding_tick == 0 || r->me.now_ns >= r->retried_until_ns)
 		return false;
-	uint64_t tick = s->padding_tick + timeouts * NEOBFT_TICKS_PER_TIMEOUT;
+	uint64_t tick = s->padding_tick + timeouts * NEOBFT_TICKS_PER_TIMEOUT +
+			gaps_ns(&s->answer_gaps) / r->tick_ns;
 	for (uint32_t i = 0; i < r->me.config.sequencers_count; i++) {
 		if (r->sources[i].padding_tick > tick && is_answering(r, &r->sources[i]))
 			return RULE(NEOBFT_DEAF_KEPT);

@@ -635,12 +635,18 @@ latency_judge(struct sim *sim)
 		    late, SPEED_ROUNDS);
 }
 
-/* Each of a liar's turns can take the longest timeout twice. */
+/*
+ * Each of a liar's turns can take the longest timeout twice. A shrunk pool serves a crowd in turns,
+ * each of which can take that timeout.
+ */
 static uint64_t
 adapt_timeouts(const struct sim *sim)
 {
 	uint64_t liars = set_count(sim->liars & set_below(sim->replicas_count));
-	return (1 + liars) * ADAPT_TIMEOUTS + sim->service.excused + sim->config->grace;
+	uint32_t held_max = sim->plan.protocol.held_max;
+	uint64_t turns = held_max != 0 ? sim->options.clients / held_max : 0;
+	return max_u64(ADAPT_TIMEOUTS, turns << BACKOFF_DOUBLINGS_MAX) + liars * ADAPT_TIMEOUTS +
+	       sim->service.excused + sim->config->grace;
 }
 
 /* False: the time is up first. */

@@ -332,9 +332,12 @@ ask(struct client *c, uint32_t index, bool all, struct outbox *out)
 	    .type = slot->reading ? BFT_READ : MESSAGE_REQUEST,
 	    .proof = signs_now(slot) ? PROOF_SIGNATURE : c->ops.config.request_proof,
 	};
-	/* The only replicas in reach may be fewer than f + 1, and relay nothing that is unsigned.
+	/*
+	 * The only replicas in reach may be fewer than f + 1, and relay nothing that is unsigned.
+	 * Nor does a leader order it, even if it objects alone.
 	 */
-	if (all && slot->objectors != 0 && slot->retries > 0 && slot->retries % 2 == 0)
+	if (all && slot->objectors != 0 && slot->retries > 0 &&
+	    (slot->retries % 2 == 0 || (slot->retries == 1 && set_has(slot->objectors, leader))))
 		ask.proof = PROOF_SIGNATURE;
 	if (c->asking.sequencer_of != NULL)
 		sequencer_address(c, slot, view, &ask);

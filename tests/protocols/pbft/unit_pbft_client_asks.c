@@ -326,6 +326,19 @@ f_cannot_make_us_sign(void)
 }
 
 static void
+a_leader_gets_the_first_retry_signed(void)
+{
+	open_plain(4, 1);
+	submit();
+	must_sign(rig.slot % INSTANCES);
+	expect_nothing();
+	wait_for_send();
+	expect_sent(everybody(), MESSAGE_REQUEST, BFT_WHOLE, PROOF_SIGNATURE);
+	CU_ASSERT_EQUAL(figure("slots_signed"), 0);
+	client_close();
+}
+
+static void
 f_plus_one_make_us_sign(void)
 {
 	open_reads(7, 2);
@@ -528,6 +541,7 @@ static const struct unit_story stories[] = {
     {"reads without body", reads_without_body},
     {"reads are ordered unless asked otherwise", reads_are_ordered_unless_asked_otherwise},
     {"f cannot make us sign", f_cannot_make_us_sign},
+    {"a leader gets the first retry signed", a_leader_gets_the_first_retry_signed},
     {"f + 1 make us sign", f_plus_one_make_us_sign},
     {"an answered vector ends the signing", an_answered_vector_ends_the_signing},
     {"only vectors give way to signatures", only_vectors_give_way_to_signatures},

@@ -635,18 +635,12 @@ latency_judge(struct sim *sim)
 		    late, SPEED_ROUNDS);
 }
 
-/*
- * Each of a liar's turns can take the longest timeout twice. A shrunk pool serves a crowd in turns,
- * each of which can take that timeout.
- */
+/* Each of a liar's turns can take the longest timeout twice. */
 static uint64_t
 adapt_timeouts(const struct sim *sim)
 {
 	uint64_t liars = set_count(sim->liars & set_below(sim->replicas_count));
-	uint32_t held_max = sim->plan.protocol.held_max;
-	uint64_t turns = held_max != 0 ? sim->options.clients / held_max : 0;
-	return max_u64(ADAPT_TIMEOUTS, turns << BACKOFF_DOUBLINGS_MAX) + liars * ADAPT_TIMEOUTS +
-	       sim->service.excused + sim->config->grace;
+	return (1 + liars) * ADAPT_TIMEOUTS + sim->service.excused + sim->config->grace;
 }
 
 /* False: the time is up first. */
@@ -674,6 +668,22 @@ client_waits(const struct sim *sim, uint32_t index, uint32_t operation)
 	       (slot->count < operation || !slot->list[operation - 1].answered);
 }
 
+/*
+ * A shrunk pool serves a crowd in turns, each of which can take the longest timeout. That excuses
+ * a wait only until each client could have had two more answers than the `answers` at its start.
+ */
+static void
+turn_await(struct sim *sim, uint32_t index, uint32_t operation, uint64_t answers)
+{
+	uint32_t held_max = sim->plan.protocol.held_max;
+	uint64_t turns = held_max != 0 ? sim->options.clients / held_max : 0;
+	uint64_t more = max_u64(turns << BACKOFF_DOUBLINGS_MAX, ADAPT_TIMEOUTS) - ADAPT_TIMEOUTS;
+	uint64_t end_ns = sim->now_ns + more * sim->options.view_timeout_ns;
+	while (client_waits(sim, index, operation) && sim->now_ns < end_ns &&
+	       sim_answers_count(sim) - answers < UINT64_C(2) * sim->options.clients)
+		advance(sim, end_ns);
+}
+
 /* A cluster may serve all clients but one. Awaits each one's present operation, and `more`. */
 static void
 each_client_await(struct sim *sim, uint32_t more)
@@ -694,8 +704,10 @@ each_client_await(struct sim *sim, uint32_t more)
 			play.awaited_client = i;
 			play.confined_ns =
 			    sim->now_ns + CONFINED_TIMEOUTS * sim->options.view_timeout_ns;
+			uint64_t answers = sim_answers_count(sim);
 			while (client_waits(sim, i, operation) && sim->now_ns < end_ns)
 				advance(sim, end_ns);
+			turn_await(sim, i, operation, answers);
 			if (client_waits(sim, i, operation))
 				sim_fail(sim,
 				    "service: the cluster is slow, and never answers client %u", i);

@@ -307,7 +307,7 @@ search_outage_ending(struct drawer *d)
 	bool cut = d->sequencers != 0 && chance(d, 25);
 	search_earlier_faults_end(d);
 	bool hangs = !cut && d->model->durable && chance(d, 50);
-	/* A write that a leap has prolonged would excuse the hung one, until another is timed. */
+	/* A write that a leap has prolonged would excuse the hung one, until it is forgotten. */
 	bool waits = hangs && d->model->byzantine;
 	step_now(d, 2 + waits);
 	unheard_add(d, d->replicas, sim_normal_case(d->sim) | FAULT_ORDERED);
@@ -324,7 +324,7 @@ search_outage_ending(struct drawer *d)
 			   .kind = FAULT_PARTITION, .from = ROLE_LEADER, .to = d->sequencers});
 	} else if (hangs) {
 		if (waits)
-			wait_ns(d, 3 * d->timeout_ns);
+			wait_ns(d, 10 * d->timeout_ns);
 		lasting_add(d, (struct fault){.kind = FAULT_SLOW_DISK,
 				   .from = ROLE_LEADER,
 				   .amount = OPEN_TIMEOUTS * d->timeout_ns});

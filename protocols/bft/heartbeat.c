@@ -440,7 +440,10 @@ heartbeat_tick(struct heartbeat *h, const struct heartbeat_status *status, struc
 	h->recovering &= heard;
 	bool writes = me->config.durable && status->progressed;
 	bool stale = me->config.durable && !h->untimed && sample_is_stale(h, status->backoff);
-	if (overdue || stale || (writes && (disk_is_doubtful(h) || probe_is_due(h))))
+	/* Until a probe returns, the disk seems ever slower, so a lost one must be repeated. */
+	bool pending = h->writing_ns != 0;
+	bool due = overdue || stale || (writes && (disk_is_doubtful(h) || probe_is_due(h)));
+	if (due || pending)
 		disk_probe(h, out);
 	bool unable = status->recovering || quorum_count(heard | h->late) < me->quorum;
 	h->expects = status->backoff > HEARTBEAT_BACKOFF_FREE;

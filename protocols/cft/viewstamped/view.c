@@ -127,7 +127,9 @@ uint64_t
 vr_view_deadline(const struct vr *r)
 {
 	uint64_t at_ns = TIME_NEVER;
-	if (r->lost || r->apply.moving || r->wanted > r->me.view)
+	/* Transfers that bring no block could otherwise follow each other for ever. */
+	bool fetches = r->apply.moving && !vr_repair_is_stuck(r);
+	if (r->lost || fetches || r->wanted > r->me.view)
 		return TIME_NEVER;
 	if (!r->active)
 		return expiry_ns(r, r->change_ns);

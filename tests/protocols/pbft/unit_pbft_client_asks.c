@@ -335,6 +335,9 @@ a_leader_gets_the_first_retry_signed(void)
 	wait_for_send();
 	expect_sent(everybody(), MESSAGE_REQUEST, BFT_WHOLE, PROOF_SIGNATURE);
 	CU_ASSERT_EQUAL(figure("slots_signed"), 0);
+	/* The leader may lie, and then the backups take only a vector. */
+	wait_for_send();
+	expect_sent(everybody(), MESSAGE_REQUEST, BFT_WHOLE, PROOF_VECTOR);
 	client_close();
 }
 

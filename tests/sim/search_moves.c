@@ -12,6 +12,7 @@ enum {
 	TIMEOUTS_OUTLASTED = 12, /* by any other, and by the messages that it delays */
 	SECOND_US = 1000000,
 	SHORT_BODY_SIZE_MAX = 128,
+	SHORT_FRAME_SIZE_MAX = 1200, /* holds any request with such a value */
 };
 
 void
@@ -379,6 +380,14 @@ search_degradation_ending(struct drawer *d)
 		lasting_add(d, f);
 		lasting_add(d,
 		    (struct fault){.kind = f.kind, .from = f.to, .to = f.from, .amount = f.amount});
+	}
+	/* The other sequencers may lose long frames, too, but none that a request needs. */
+	if (peers == d->sequencers && d->sim->config->value_size_max <= SHORT_BODY_SIZE_MAX &&
+	    d->sim->config->workload == SIM_MIX && chance(d, 40)) {
+		lasting_add(d, (struct fault){.kind = FAULT_BLACK_HOLE,
+				   .from = d->all,
+				   .to = peers & ~node,
+				   .amount = SHORT_FRAME_SIZE_MAX});
 	}
 	bool spare = peers == d->sequencers ? set_count(peers) > 2 : d->model->faults > 1;
 	if (spare && chance(d, 50)) {

@@ -68,14 +68,16 @@ neobft_execute_ready(const struct neobft *r)
 	return (r->delivered < end_of(r) || (r->starting && !r->tail)) && has_room(r);
 }
 
-/* Who asks for a whole result gets it from this replica, too, whatever a liar replays. */
 static void
-whole_note(struct neobft *r, const struct delivery *d)
+requests_note(struct neobft *r, const struct delivery *d)
 {
 	struct batch_cursor cursor = batch_cursor(d->batch, d->batch_size);
 	while (!batch_cursor_done(&cursor)) {
 		const struct message_header *request = (const void *)cursor.at;
 		cursor.at += batch_padded(request->size);
+		struct waiter *w = &r->waiters[request->sender];
+		w->numbered = max_u64(w->numbered, request->seq);
+		/* Who asks for a whole result gets it from here, too, whatever a liar replays. */
 		if (__builtin_expect((request->view & BFT_WHOLE) != 0, 0))
 			r->whole[request->sender] =
 			    max_u64(r->whole[request->sender], request->seq);
@@ -110,7 +112,7 @@ slot_fill(struct neobft *r, uint64_t seq, struct delivery *d)
 	d->batch_size =
 	    h->size - (uint32_t)sizeof(*h) - proof_size(h->proof, r->me.config.replicas_count);
 	d->checkpoint = takes_checkpoint(r, d);
-	whole_note(r, d);
+	requests_note(r, d);
 }
 
 /* A time is for its slot alone; and who stamps batches need not have them made here. */

@@ -44,7 +44,7 @@ enum neobft_type {
 	NEOBFT_PING, /* replica -> sequencer; view: its life; seq: a challenge; digest: struct ping
 		      */
 	NEOBFT_BACKLOG, /* the same, before a PING; seq: the number executed; digest: that PING's */
-	NEOBFT_PADDING, /* replica -> sequencer; seq: a challenge; body: zeros that fill a frame */
+	NEOBFT_PADDING, /* replica -> sequencer; seq: a challenge; body: zeros */
 	NEOBFT_TYPES_END,
 };
 

@@ -159,6 +159,21 @@ struct neobft_figures {
 	uint64_t uncovered; /* requests that others could not check */
 };
 
+/* How long a client slot has waited for the sequencer. */
+struct waiter {
+	uint64_t numbered; /* the highest timestamp that was delivered */
+	uint64_t retried;  /* a timestamp that was retried; it waits while it is higher */
+	uint64_t view;	   /* and time of the first such retry in the latest view */
+	uint64_t since_ns;
+};
+
+/* Requests that the sequencer of this view has been too slow to number. Zero: there were none. */
+struct overdue {
+	uint32_t size;	   /* of the longest */
+	uint64_t tick;	   /* of the first; PADDINGs are sent from then on */
+	uint64_t until_ns; /* so long the last one counts as waiting */
+};
+
 struct neobft {
 	struct member me;
 	uint64_t interval; /* K */
@@ -220,10 +235,9 @@ struct neobft {
 	bool arrived; /* `fetching` is the state of `next`, and only its snapshot is awaited */
 
 	/* Recovery. */
-	uint64_t nonce;		   /* of this life */
-	uint64_t challenges;	   /* PINGs sent */
-	uint64_t retried_until_ns; /* so long clients count as waiting, after a retry */
-	uint64_t probe;		   /* the slot of the own PROBE; 0: it has none */
+	uint64_t nonce;	     /* of this life */
+	uint64_t challenges; /* PINGs sent */
+	uint64_t probe;	     /* the slot of the own PROBE; 0: it has none */
 	uint64_t probe_rank;
 	uint64_t former_wish; /* the highest view that a former life may have wished for */
 
@@ -259,6 +273,8 @@ struct neobft {
 	uint8_t *messages;
 	uint8_t *bundles;
 	size_t message_size;
+	struct waiter *waiters; /* of each client slot */
+	struct overdue overdue;
 	struct retry *retries; /* of each client slot, since the state last moved */
 };
 

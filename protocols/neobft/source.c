@@ -2,19 +2,21 @@
 /*
  * What a replica knows of the sequencers. A life is a random number, so lives have no order, and
  * anybody can replay a TICK. A replica therefore believes in a life only when a TICK of it echoes a
- * fresh challenge from its own PING. The echo also shows that the sequencer can receive. That of a
- * PADDING shows how soon it answers a whole frame, as in path MTU discovery (RFC 8899). An
- * unanswered request shows nothing, since it may be forged. See replica.h. One core.
+ * fresh challenge from its own PING. The echo also shows that the sequencer can receive. A request
+ * that it does not number may be forged, so the replica then probes all sequencers with PADDINGs of
+ * that size, as in path MTU discovery (RFC 8899). See replica.h. One core.
  */
 #include "protocols/neobft/replica.h"
 
+#include "engine/api/batch.h"
+
 enum {
-	PING_TICKS = 8,		/* between two PINGs to a sequencer that answers */
-	SILENCE_DOUBLINGS = 1,	/* of the view timeout: latency does not stretch gaps */
-	UNANSWERED_FACTOR = 2,	/* a round trip is lost more often than a TICK */
-	OUTPACED_TIMEOUTS = 6,	/* by which a sequencer may answer later than another */
-	RETRY_AGE_TIMEOUTS = 2, /* of a view, before which retries may be due to its start */
-	RETRY_TIMEOUTS = 8,	/* for which a retry shows that clients wait */
+	PING_TICKS = 8,	       /* between two PINGs to a sequencer that answers */
+	SILENCE_DOUBLINGS = 1, /* of the view timeout: latency does not stretch gaps */
+	UNANSWERED_FACTOR = 2, /* a round trip is lost more often than a TICK */
+	OUTPACED_TIMEOUTS = 6, /* by which a sequencer may answer later than another */
+	OVERDUE_TIMEOUTS = 4,  /* of one view, within which a retried request should be numbered */
+	RETRY_TIMEOUTS = 8,    /* for which the retry of an overdue request shows that it waits */
 };
 
 /* A new view's log may have no room until its starting state is stable, if that ever is. */
@@ -68,26 +70,25 @@ ping_send(struct neobft *r, uint32_t index, const struct source *echoed, struct 
 	member_send(&r->me, to, &draft, out);
 }
 
-/*
- * One sequencer per tick. The challenge is the tick's complement, and so unlike any PING's. It is
- * empty until one is echoed, since older releases echo none.
- */
+/* One sequencer per tick. The challenge is the tick's complement, and so unlike any PING's. */
 static void
 padding_send(const struct neobft *r, struct outbox *out)
 {
 	const struct protocol_config *config = &r->me.config;
 	uint32_t index = (uint32_t)(r->tick % max_u32(PING_TICKS, config->sequencers_count));
-	if (config->sequencers_count == 1 || index >= config->sequencers_count)
+	if (r->overdue.size == 0 || config->sequencers_count == 1 ||
+	    index >= config->sequencers_count)
 		return;
 	uint32_t beside =
 	    (uint32_t)sizeof(struct message_header) + proof_size(PROOF_MAC, config->replicas_count);
-	uint32_t room = (out->sends[out->sends_count].capacity - beside) & ~7u;
+	uint32_t size =
+	    min_u32(batch_padded(r->overdue.size), out->sends[out->sends_count].capacity);
 	const struct draft draft = {
 	    .type = NEOBFT_PADDING,
 	    .proof = PROVEN_BY(PROOF_MAC),
 	    .seq = r->nonce + ~r->tick,
 	    .flags = SEND_FREE,
-	    .body_size = r->sources[index].padding_tick != 0 ? room : 0,
+	    .body_size = (max_u32(size, beside) - beside) & ~7u,
 	};
 	replica_set to = replica_bit(config->replicas_count + index);
 	memset(member_send(&r->me, to, &draft, out), 0, draft.body_size);
@@ -179,16 +180,16 @@ is_answering(const struct neobft *r, const struct source *s)
 }
 
 /*
- * A sequencer that is slow, or loses long frames, is given up only for a better one. And only while
- * clients wait, since replicas may differ about which one that is.
+ * A sequencer that is slow, or loses long frames, is given up only while it fails to number some
+ * request in this view. That request may be forged, so another sequencer must also do better.
  */
 static bool
 is_outpaced(const struct neobft *r, const struct source *s, uint64_t timeouts)
 {
-	if (s->padding_tick == 0 || r->me.now_ns >= r->retried_until_ns)
+	if (r->me.now_ns >= r->overdue.until_ns)
 		return false;
-	uint64_t tick = s->padding_tick + timeouts * NEOBFT_TICKS_PER_TIMEOUT +
-			gaps_ns(&s->answer_gaps) / r->tick_ns;
+	uint64_t tick = max_u64(s->padding_tick, r->overdue.tick) +
+			timeouts * NEOBFT_TICKS_PER_TIMEOUT + gaps_ns(&s->answer_gaps) / r->tick_ns;
 	for (uint32_t i = 0; i < r->me.config.sequencers_count; i++) {
 		if (r->sources[i].padding_tick > tick && is_answering(r, &r->sources[i]))
 			return RULE(NEOBFT_DEAF_KEPT);
@@ -215,13 +216,32 @@ neobft_source_is_alive(const struct neobft *r, const struct source *s)
 	       (leniency_applies(&r->leniency) && neobft_source_is_trusted(r, s));
 }
 
+/* A forged retry can make a request seem overdue, but cannot hide one that is. */
+static void
+retry_note(struct neobft *r, const struct message_header *h)
+{
+	struct waiter *w = &r->waiters[h->sender];
+	uint64_t timeout_ns = r->me.config.view_timeout_ns;
+	if (h->seq <= w->numbered)
+		return;
+	if (w->retried <= w->numbered || w->view != r->me.view) {
+		w->retried = h->seq;
+		w->view = r->me.view;
+		w->since_ns = r->me.now_ns;
+	}
+	if (r->me.now_ns - w->since_ns <= OVERDUE_TIMEOUTS * timeout_ns)
+		return;
+	if (r->overdue.size == 0)
+		r->overdue.tick = r->tick;
+	r->overdue.size = max_u32(r->overdue.size, h->size);
+	r->overdue.until_ns = r->me.now_ns + RETRY_TIMEOUTS * timeout_ns;
+}
+
 void
 neobft_source_relay(struct neobft *r, const struct message_header *h, struct outbox *out)
 {
-	uint64_t timeout_ns = r->me.config.view_timeout_ns;
-	if ((h->view & BFT_WHOLE) != 0 && r->active &&
-	    r->me.now_ns - r->change_ns > RETRY_AGE_TIMEOUTS * timeout_ns)
-		r->retried_until_ns = r->me.now_ns + RETRY_TIMEOUTS * timeout_ns;
+	if ((h->view & BFT_WHOLE) != 0 && r->active && h->sender < r->me.config.slots_count)
+		retry_note(r, h);
 	uint32_t index = neobft_sequencer_of(&r->me.config, r->me.view);
 	if (h->view >> BFT_ATTEMPT_SHIFT == 0 || (uint8_t)(h->view >> BFT_SEQUENCER_SHIFT) != index)
 		return;

@@ -55,6 +55,7 @@ neobft_view_leave(struct neobft *r, uint64_t view, struct outbox *out)
 	r->offered.present = false;
 	r->me.view = view;
 	r->change_ns = r->me.now_ns;
+	r->overdue = (struct overdue){0};
 	backoff_on_failure(&r->backoff, r->futile ? 1 : BACKOFF_DOUBLINGS_MAX);
 	r->futile = false;
 	/* A liar may have fed this replica alone, and the pause needs all correct ones. */

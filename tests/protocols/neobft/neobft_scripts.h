@@ -307,11 +307,4 @@ static const struct scenario made_again_scenario = {
     .expect = nothing_was_fetched,
 };
 
-static inline bool
-has_body(struct sim *sim, const struct message_header *h, uint16_t to)
-{
-	(void)to;
-	return h->size > sizeof(*h) + proof_size(h->proof, sim->replicas_count);
-}
-
 #endif

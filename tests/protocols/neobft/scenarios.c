@@ -69,33 +69,24 @@ sequencer_is_deaf(void)
 }
 
 static void
-sites_differ_about_sequencers(void)
+serving_sequencer_is_kept(void)
 {
 	tell((struct scenario){
-	    .story = "whole frames are lost between two sites, but all requests are short",
+	    .story = "replies are lost, and the sequencer would echo no PADDING",
 	    .sequencers = 2,
-	    .rules = {{.type = NEOBFT_PADDING,
-			  .from = R(0) | R(1),
-			  .to = S(1),
-			  .like = has_body,
-			  .act = SCENARIO_DROP},
-		{.type = NEOBFT_PADDING,
-		    .from = R(2) | R(3),
-		    .to = S(0),
-		    .like = has_body,
-		    .act = SCENARIO_DROP}},
+	    .rules = {{.type = NEOBFT_PADDING, .to = S(0), .optional = true, .act = SCENARIO_DROP},
+		{.to = CLIENTS, .at_ns = 100 * MS, .act = SCENARIO_DROP}},
 	    .expect = view_kept,
 	});
 }
 
 static void
-older_sequencer_is_kept(void)
+refused_requests_depose_nobody(void)
 {
 	tell((struct scenario){
-	    .story = "the sequencer echoes no PADDING, and clients retry through the replicas",
+	    .story = "no sequencer takes the requests, as if they were forged",
 	    .sequencers = 2,
-	    .rules = {{.type = NEOBFT_PADDING, .to = S(0), .lasting = true, .act = SCENARIO_DROP},
-		{.from = CLIENTS, .to = S(0), .lasting = true, .act = SCENARIO_DROP}},
+	    .rules = {{.type = MESSAGE_REQUEST, .to = S(0) | S(1), .act = SCENARIO_DROP}},
 	    .expect = view_kept,
 	});
 }
@@ -869,8 +860,8 @@ static const struct unit_story stories[] = {
     STORY(sequencer_clock_is_wrong),
     STORY(liar_backs_the_wrong_clock),
     STORY(sequencer_is_deaf),
-    STORY(sites_differ_about_sequencers),
-    STORY(older_sequencer_is_kept),
+    STORY(serving_sequencer_is_kept),
+    STORY(refused_requests_depose_nobody),
     STORY(clients_reach_replicas_only),
     STORY(ticks_are_replayed),
     STORY(replayed_ticks_displace_no_report),

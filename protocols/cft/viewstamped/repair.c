@@ -197,6 +197,10 @@ vr_repair_is_stuck(const struct vr *r)
 static void
 transfer_to(struct vr *r, const struct message *m, struct outbox *out)
 {
+	if (vr_repair_is_stuck(r)) {
+		r->stuck_on = r->apply.fetching;
+		r->shunned_ns = r->me.now_ns;
+	}
 	if (m == NULL)
 		apply_fetch(&r->apply, r->apply.checkpoint, r->apply.checkpoint32, out);
 	else
@@ -205,6 +209,18 @@ transfer_to(struct vr *r, const struct message *m, struct outbox *out)
 	VR_HOOK(r->hooks.on_transfer, r, m, out);
 	r->confirmed_ns = r->me.now_ns;
 	r->unconfirmed = 0;
+}
+
+/* The newest state may be behind a broken link. An older one, and the log after it, get a turn. */
+static bool
+offer_is_shunned(struct vr *r, uint64_t seq)
+{
+	if (seq != r->stuck_on || seq == 0)
+		return false;
+	if (r->apply.moving && r->apply.fetching != seq && !vr_repair_is_stuck(r))
+		r->shunned_ns = r->me.now_ns;
+	return r->me.now_ns - r->shunned_ns <
+	       (r->premature + UINT64_C(2)) * r->me.config.view_timeout_ns;
 }
 
 /*
@@ -227,6 +243,8 @@ vr_repair_on_checkpoint(struct vr *r, const struct message *m, struct outbox *ou
 		    (doubtful && RULE(VR_TRANSFER_ENDLESS)) || (stranded && r->apply.fetching == 0);
 	uint64_t reached = apply_is_stateless(&r->apply) ? 0 : r->log.committed;
 	if (h->view != r->me.view || !(stranded || h->seq > reached) || (r->apply.moving && !gone))
+		return;
+	if (offer_is_shunned(r, h->seq))
 		return;
 	if (retreats)
 		r->cancelled = r->apply.fetching;

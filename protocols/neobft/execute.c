@@ -77,6 +77,8 @@ requests_note(struct neobft *r, const struct delivery *d)
 		cursor.at += batch_padded(request->size);
 		struct waiter *w = &r->waiters[request->sender];
 		w->numbered = max_u64(w->numbered, request->seq);
+		w->attempt = request->view >> BFT_ATTEMPT_SHIFT;
+		w->retried = w->retried > request->seq ? w->retried : 0;
 		/* Who asks for a whole result gets it from here, too, whatever a liar replays. */
 		if (__builtin_expect((request->view & BFT_WHOLE) != 0, 0))
 			r->whole[request->sender] =

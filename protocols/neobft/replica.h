@@ -162,7 +162,8 @@ struct neobft_figures {
 /* How long a client slot has waited for the sequencer. */
 struct waiter {
 	uint64_t numbered; /* the highest timestamp that was delivered */
-	uint64_t retried;  /* a timestamp that was retried; it waits while it is higher */
+	uint64_t attempt;  /* of the request that was delivered last */
+	uint64_t retried;  /* a timestamp that was not delivered since its retry; 0: none */
 	uint64_t view;	   /* and time of the first such retry in the latest view */
 	uint64_t since_ns;
 };

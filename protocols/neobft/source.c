@@ -218,13 +218,16 @@ neobft_source_is_alive(const struct neobft *r, const struct source *s)
 
 /* A forged retry can make a request seem overdue, but cannot hide one that is. */
 static void
-retry_note(struct neobft *r, const struct message_header *h)
+retry_note(struct neobft *r, const struct message_header *h, bool addressed)
 {
 	struct waiter *w = &r->waiters[h->sender];
 	uint64_t timeout_ns = r->me.config.view_timeout_ns;
-	if (h->seq <= w->numbered)
+	/* If its replies were lost, each attempt at this sequencer gets another number. */
+	bool again = addressed && h->view >> BFT_ATTEMPT_SHIFT != w->attempt;
+	if (h->seq < w->numbered || (h->seq == w->numbered && !again))
 		return;
-	if (w->retried <= w->numbered || w->view != r->me.view) {
+	bool superseded = w->retried <= w->numbered && h->seq > w->retried;
+	if (superseded || w->view != r->me.view) {
 		w->retried = h->seq;
 		w->view = r->me.view;
 		w->since_ns = r->me.now_ns;
@@ -240,10 +243,12 @@ retry_note(struct neobft *r, const struct message_header *h)
 void
 neobft_source_relay(struct neobft *r, const struct message_header *h, struct outbox *out)
 {
-	if ((h->view & BFT_WHOLE) != 0 && r->active && h->sender < r->me.config.slots_count)
-		retry_note(r, h);
 	uint32_t index = neobft_sequencer_of(&r->me.config, r->me.view);
-	if (h->view >> BFT_ATTEMPT_SHIFT == 0 || (uint8_t)(h->view >> BFT_SEQUENCER_SHIFT) != index)
+	bool addressed =
+	    h->view >> BFT_ATTEMPT_SHIFT != 0 && (uint8_t)(h->view >> BFT_SEQUENCER_SHIFT) == index;
+	if ((h->view & BFT_WHOLE) != 0 && r->active && h->sender < r->me.config.slots_count)
+		retry_note(r, h, addressed);
+	if (!addressed)
 		return;
 	struct send *send = outbox_send(out, replica_bit(r->me.config.replicas_count + index));
 	outbox_relay(out, send, h);

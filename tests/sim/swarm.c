@@ -399,14 +399,16 @@ lasting_admit(struct sim *sim, const struct fault *f)
 	replica_set clients = set_range(sim->replicas_count, sim->clients_count);
 	replica_set node = (f->from & clients) != 0 ? f->to : f->from;
 	replica_set others = set_below(sim->replicas_count) & ~node;
-	/* Distance is no fault, but a short log may then serve one client per round trip. */
-	if (sim->config->search && f->kind == FAULT_SLOW &&
-	    f->amount <= sim->options.view_timeout_ns / SWARM_DISTANT_PART) {
-		play.distant = true;
+	bool distant = sim->config->search && f->kind == FAULT_SLOW &&
+		       f->amount <= sim->options.view_timeout_ns / SWARM_DISTANT_PART;
+	/* A short log may then serve one client per round trip or write. */
+	if (distant || (sim->config->search && f->kind == FAULT_SLOW_DISK))
 		sim->service.excused =
 		    max_u64(sim->service.excused, sim->options.clients / PACED_SLOTS);
+	/* Distance is no fault. */
+	play.distant |= distant;
+	if (distant)
 		return true;
-	}
 	/* Clients need to reach only one replica, which then has to stay. */
 	if (sim->config->search && f->from == clients && set_count(node) > 1) {
 		if (sim->service.impaired != 0 || play.reached != 0 || (others & ~sim->core) != 0)

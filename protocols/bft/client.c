@@ -336,7 +336,7 @@ ask(struct client *c, uint32_t index, bool all, struct outbox *out)
 	 * The only replicas in reach may be fewer than f + 1, and relay nothing that is unsigned.
 	 * Nor does a leader order it. Retries alternate, since a liar may be the one who objects.
 	 */
-	if (all && slot->objectors != 0 && slot->retries > 0 &&
+	if (all && !slot->must_sign && slot->objectors != 0 && slot->retries > 0 &&
 	    slot->retries % 2 == set_has(slot->objectors, leader))
 		ask.proof = PROOF_SIGNATURE;
 	if (c->asking.sequencer_of != NULL)

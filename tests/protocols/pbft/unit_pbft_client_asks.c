@@ -341,6 +341,26 @@ a_leader_gets_the_first_retry_signed(void)
 	client_close();
 }
 
+/* Restarted backups drop signatures, whichever replica objects. */
+static void
+objections_never_silence_vectors(void)
+{
+	for (uint16_t objector = 0; objector < 4; objector++) {
+		uint32_t vectors = 0;
+		open_plain(4, 1);
+		submit();
+		must_sign(0);
+		must_sign(1);
+		for (uint32_t i = 0; i < 12; i++) {
+			wait_for_send();
+			if (rig.out.sends[0].header->proof == PROOF_VECTOR && vectors++ == 0)
+				CU_ASSERT_EQUAL(must_sign(objector), STEPPED);
+		}
+		CU_ASSERT_EQUAL(vectors, 3);
+		client_close();
+	}
+}
+
 static void
 f_plus_one_make_us_sign(void)
 {
@@ -545,6 +565,7 @@ static const struct unit_story stories[] = {
     {"reads are ordered unless asked otherwise", reads_are_ordered_unless_asked_otherwise},
     {"f cannot make us sign", f_cannot_make_us_sign},
     {"a leader gets the first retry signed", a_leader_gets_the_first_retry_signed},
+    {"objections never silence vectors", objections_never_silence_vectors},
     {"f + 1 make us sign", f_plus_one_make_us_sign},
     {"an answered vector ends the signing", an_answered_vector_ends_the_signing},
     {"only vectors give way to signatures", only_vectors_give_way_to_signatures},

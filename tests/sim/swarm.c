@@ -25,6 +25,7 @@ enum {
 	ADAPT_TIMEOUTS = 1000, /* in which a cluster must adapt to a slow network */
 	CONFINED_TIMEOUTS = 20,
 	SPEED_ROUNDS = 20,
+	CROWD_CLIENTS = 64,
 	CALM_TIMEOUTS = 4,
 	CALM_HOPS = 16, /* of a request that meets several collisions */
 	SEARCH_INTERVAL_MAX = 16,
@@ -402,7 +403,8 @@ lasting_admit(struct sim *sim, const struct fault *f)
 	bool distant = sim->config->search && f->kind == FAULT_SLOW &&
 		       f->amount <= sim->options.view_timeout_ns / SWARM_DISTANT_PART;
 	/* A short log may then serve one client per round trip or write. */
-	if (distant || (sim->config->search && f->kind == FAULT_SLOW_DISK))
+	bool crowd = sim->config->search && sim->options.clients >= CROWD_CLIENTS;
+	if (distant || (crowd && f->kind == FAULT_SLOW_DISK))
 		sim->service.excused =
 		    max_u64(sim->service.excused, sim->options.clients / PACED_SLOTS);
 	/* Distance is no fault. */
@@ -618,6 +620,9 @@ latency_judge(struct sim *sim)
 	if (sim->sequencers_count == 0 || sim->config->protocol.byzantine || sim->liars != 0 ||
 	    sim->service.impaired != 0 || play.reached != 0 || sim->options.data != NULL ||
 	    sim->options.clients > 4 || swarm_is_strained(sim->config->preset, sim->config->seed))
+		return;
+	/* A follower's log must hold this round, the one before, and requests that lost a slot. */
+	if (sim->plan.protocol.checkpoint_interval <= sim->options.clients)
 		return;
 	/* Segments that find no reassembly buffer are lost, and that does take a timer. */
 	if (sim->plan.protocol.request_size_max > sim->plan.envelope_size &&

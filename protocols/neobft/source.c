@@ -216,7 +216,7 @@ neobft_source_is_alive(const struct neobft *r, const struct source *s)
 	       (leniency_applies(&r->leniency) && neobft_source_is_trusted(r, s));
 }
 
-/* A forged retry can make a request seem overdue, but cannot hide one that is. */
+/* A forged retry can make a request seem overdue, or longer. A working sequencer passes anyway. */
 static void
 retry_note(struct neobft *r, const struct message_header *h, bool addressed)
 {

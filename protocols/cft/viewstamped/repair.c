@@ -305,9 +305,10 @@ vr_repair_on_state(struct vr *r, const struct moved *moved, struct outbox *out)
 		     (r->me.config.instances_count > 1 || r->apply.executed == 0);
 	/* Where it stepped back to is committed, but not yet what the journal begins with. */
 	apply_moved(&r->apply, moved, undoing == 0 || moved->seq >= undoing);
-	if (moved->done && moved->seq > r->log.committed)
+	bool advances = moved->seq > r->log.committed;
+	if (moved->done && advances)
 		r->premature = 0;
-	if (moved->seq > r->log.committed || skips)
+	if (advances || skips)
 		r->log.first = moved->seq + 1;
 	r->log.committed = max_u64(r->log.committed, moved->seq);
 	r->log.last = r->log.last > r->log.committed ? r->log.last : r->log.committed;
@@ -316,8 +317,8 @@ vr_repair_on_state(struct vr *r, const struct moved *moved, struct outbox *out)
 	r->decided = r->decided > r->log.committed ? r->decided : r->log.committed;
 	r->progress_ns = r->me.now_ns;
 	r->change_ns = r->me.now_ns;
-	/* Rollbacks can follow each other for as long as a leader displaces every request. */
-	if (undoing == 0)
+	/* Rollbacks and cancelled transfers can follow each other, while no request is served. */
+	if (undoing == 0 && advances)
 		r->requests.head_ns = r->me.now_ns;
 	requests_moved(&r->requests);
 	if (r->exact < r->log.committed)

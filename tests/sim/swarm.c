@@ -446,7 +446,9 @@ leaps_make(struct sim *sim, const struct fault *f)
 	const struct sim_surroundings *a = &sim->around;
 	trace_note(sim, "clocks leap %" PRIu64 " times", f->amount);
 	sim->report->faults[FAULT_LEAPS] += f->amount;
-	sim->steps_max += f->amount * LEAP_EVENTS;
+	/* At each leap all clients retry, and all replicas may relay that to each other. */
+	uint64_t relays = (uint64_t)sim->options.clients * sim->nodes_count * sim->nodes_count;
+	sim->steps_max += f->amount * (LEAP_EVENTS + relays);
 	ask(sim, 1);
 	for (uint64_t i = 0; i < f->amount; i++) {
 		elapse(sim, LEAP_HOPS * (a->delay_min_ns + a->delay_spread_ns + a->disk_ns));

@@ -224,7 +224,7 @@ struct neobft {
 	struct disk_lag lag;
 	uint64_t eased_ns;	  /* when the view began, or the timeout was halved last */
 	uint64_t trusted_ns;	  /* when a checkpoint became stable, or none was called for */
-	uint32_t spare_doublings; /* views of spares since the last one of a regular sequencer */
+	uint32_t spare_doublings; /* views of spares since a regular sequencer has lasted */
 	bool stand_due;
 
 	/* Checkpoints. */

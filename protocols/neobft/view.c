@@ -12,6 +12,8 @@ enum {
 	QUEUED_PER_CLIENT = 8, /* numbers that a view takes over from before its start, at most */
 	GRACE_PART = 8, /* of the view timeout: a leader waits so long for all VIEW-CHANGEs */
 	CHALLENGE_TIMEOUTS = 2, /* plain ones that a lone WISH allows beyond the view's timeout */
+	PROVEN_TIMEOUTS = 256,	/* a view that lasts so long has a sequencer that works */
+	SPARE_DOUBLINGS_MAX = 12,
 };
 
 /* ---- wishes ---------------------------------------------------------------------------- */
@@ -46,10 +48,11 @@ neobft_view_leave(struct neobft *r, uint64_t view, struct outbox *out)
 	uint64_t reached = r->delivered < r->top ? r->delivered : r->top;
 	if (r->active && RULE(NEOBFT_BOUND_FORGOTTEN))
 		r->bound = reached > r->bound ? reached : r->bound;
-	if (r->active && !neobft_is_spare(r, neobft_source(r)))
+	bool lasted = r->me.now_ns - r->change_ns > PROVEN_TIMEOUTS * r->me.config.view_timeout_ns;
+	if (r->active && neobft_is_spare(r, neobft_source(r)))
+		r->spare_doublings = min_u32(r->spare_doublings + 1, SPARE_DOUBLINGS_MAX);
+	else if (r->active && lasted)
 		r->spare_doublings = 0;
-	else if (r->active && r->spare_doublings < BACKOFF_DOUBLINGS_MAX)
-		r->spare_doublings++;
 	r->active = false;
 	r->starting = false;
 	r->offered.present = false;

@@ -160,6 +160,34 @@ spare_gives_way(void)
 }
 
 static bool
+is_long(struct sim *sim, const struct message_header *h, uint16_t to)
+{
+	(void)sim;
+	(void)to;
+	return h->type == MESSAGE_REQUEST || h->type == NEOBFT_PADDING;
+}
+
+static const char *
+spare_was_kept(struct sim *sim)
+{
+	return scenario_figure(sim, 0, "view") < 80 ? NULL : "the spare is left as often as ever";
+}
+
+/* The only regular sequencer that is up begins views, but gets no requests. */
+static void
+spare_is_left_ever_more_rarely(void)
+{
+	const replica_set first = R(4 + CLIENT_NODES);
+	struct scenario s = outage_of(1, 5, 0, FAULT_NEVER / 2);
+	s.rules[0].fault.from &= ~first;
+	s.rules[1] = (struct scenario_rule){.to = first, .like = is_long, .act = SCENARIO_DROP};
+	s.operations = 2000;
+	s.horizon_ns = 20000 * MS;
+	s.expect = spare_was_kept;
+	scenario_tell(&s);
+}
+
+static bool
 is_beyond_28(struct sim *sim, const struct message_header *h, uint16_t to)
 {
 	(void)sim;
@@ -849,6 +877,7 @@ static const struct unit_story stories[] = {
     STORY(last_of_four_sequencers),
     STORY(spoiled_leader_is_passed),
     STORY(spare_gives_way),
+    STORY(spare_is_left_ever_more_rarely),
 };
 
 UNIT_MAIN("scenarios_neobft", stories)

@@ -7,10 +7,12 @@
 #include "protocols/cft/viewstamped/replica.h"
 
 enum {
-	ORPHAN_TIMEOUTS = 4, /* until a transfer is cancelled whose state nobody confirms */
-	ORPHAN_ASKS = 3,     /* unanswered ones before that, since repeats may be rare */
-	STUCK_TIMEOUTS = 8,  /* without a block, until confirmations count no more */
-	FETCH_AHEAD = 2,     /* in word_note.ask: one numbered request, wherever it lies */
+	ORPHAN_TIMEOUTS = 4,	  /* until a transfer is cancelled whose state nobody confirms */
+	ORPHAN_ASKS = 3,	  /* unanswered ones before that, since repeats may be rare */
+	STUCK_TIMEOUTS = 8,	  /* without a block, until confirmations count no more */
+	REST_FACTOR = 4,	  /* times as long as blocks had come is added, */
+	ENGINE_TIMEOUT_MS = 1000, /* counting no more than a transfer's longest timeout */
+	FETCH_AHEAD = 2,	  /* in word_note.ask: one numbered request, wherever it lies */
 };
 
 /* ---- entries ------------------------------------------------------------------------ */
@@ -190,7 +192,11 @@ bool
 vr_repair_is_stuck(const struct vr *r)
 {
 	uint64_t timeouts = STUCK_TIMEOUTS * (r->premature + UINT64_C(1));
-	return apply_transfer_idle_ns(&r->apply) > timeouts * r->me.config.view_timeout_ns;
+	/* The engine rests after losses, for longer on slow links, where more is at stake, too. */
+	uint64_t rest_ns = REST_FACTOR * min_u64(r->apply.transferred_ns - r->transfer_ns,
+					     ENGINE_TIMEOUT_MS * UINT64_C(1000000));
+	uint64_t wait_ns = timeouts * r->me.config.view_timeout_ns + rest_ns;
+	return r->undoing == 0 && apply_transfer_idle_ns(&r->apply) > wait_ns;
 }
 
 /* `m`: the CHECKPOINT that offers the state; NULL: it is the own. */
@@ -207,6 +213,7 @@ transfer_to(struct vr *r, const struct message *m, struct outbox *out)
 		apply_fetch(
 		    &r->apply, m->header->seq, m->body_size > 0 ? m->body : m->header->digest, out);
 	VR_HOOK(r->hooks.on_transfer, r, m, out);
+	r->transfer_ns = r->me.now_ns;
 	r->confirmed_ns = r->me.now_ns;
 	r->unconfirmed = 0;
 }
@@ -219,8 +226,8 @@ offer_is_shunned(struct vr *r, uint64_t seq)
 		return false;
 	if (r->apply.moving && r->apply.fetching != seq && !vr_repair_is_stuck(r))
 		r->shunned_ns = r->me.now_ns;
-	return r->me.now_ns - r->shunned_ns <
-	       (r->premature + UINT64_C(2)) * r->me.config.view_timeout_ns;
+	uint64_t timeouts = min_u64(r->premature + UINT64_C(2), STUCK_TIMEOUTS);
+	return r->me.now_ns - r->shunned_ns < timeouts * r->me.config.view_timeout_ns;
 }
 
 /*

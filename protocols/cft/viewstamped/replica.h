@@ -197,6 +197,7 @@ struct vr {
 
 	bool say_due; /* it has to say where it stands in a view change, or in its recovery */
 
+	uint64_t transfer_ns;  /* when apply.fetching was asked for */
 	uint64_t confirmed_ns; /* when some replica was last known to keep apply.fetching */
 	uint64_t unconfirmed;  /* questions about it since then */
 	uint64_t cancelled;    /* the checkpoint whose transfer was last given up, or 0 */

@@ -85,7 +85,48 @@ third_loss(void)
 	}
 }
 
+static bool
+is_paused(struct sim *sim, const struct message_header *h, uint16_t to)
+{
+	(void)h;
+	(void)to;
+	return sim->now_ns > 1400 * MS && sim->now_ns < 1600 * MS;
+}
+
+static const char *
+one_transfer_sufficed(struct sim *sim)
+{
+	return scenario_figure(sim, 2, "transfers") == 1 ? NULL : "the transfer began anew";
+}
+
+static void
+long_transfer_outlasts_a_pause(void)
+{
+	const struct scenario s = {
+	    .id = "paused transfer",
+	    .story = "blocks have come for 20 timeouts, and then none for 10",
+	    .mode = "vr",
+	    .value_size = 4000,
+	    .mtu = 1500,
+	    .operations = 500,
+	    .horizon_ns = 6000 * MS,
+	    .rules = {{.act = SCENARIO_FAULT,
+			  .fault = {.kind = FAULT_PARTITION,
+			      .from = R(2),
+			      .to = R(0) | R(1),
+			      .end_ns = 1000 * MS}},
+		{.act = SCENARIO_FAULT,
+		    .at_ns = 900 * MS,
+		    .fault = {.kind = FAULT_QUIET, .from = R(3) | R(4), .end_ns = 5000 * MS}},
+		{.type = MESSAGE_BLOCKS, .like = is_paused, .act = SCENARIO_DROP},
+		{.type = MESSAGE_BLOCKS, .act = SCENARIO_DELAY, .amount = 60 * MS}},
+	    .expect = one_transfer_sufficed,
+	};
+	scenario_tell(&s);
+}
+
 static const struct unit_story stories[] = {
+    STORY(long_transfer_outlasts_a_pause),
     STORY(older_entry),
     STORY(long_log),
     STORY(cut_log),

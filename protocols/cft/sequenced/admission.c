@@ -16,6 +16,7 @@ enum {
 	TRIP_DECAY = 8,
 	HOLD_COMMITS = 4, /* see under_way_ns() */
 	SPREADS_MAX = 16,
+	LOSSY_PART = 4,	  /* of the relays: if fewer come back, only so many go out at once */
 	RELAPSES_MAX = 5, /* each doubles the reviews until direct numbering is tried again */
 };
 
@@ -81,6 +82,8 @@ sequenced_on_overload(struct vr *r)
 	bool relapse = a->ended_ns != 0 && r->me.now_ns - a->ended_ns < 2 * period_ns(r);
 	a->relapses = relapse ? min_u32(a->relapses + 1, RELAPSES_MAX) : 0;
 	a->reviews = 0;
+	a->reviewed = sequenced_of(r)->relays;
+	a->returns = 0;
 	a->spreads = relapse ? a->spreads : 0;
 	a->spread_ns = r->me.now_ns;
 	a->begun_ns = r->me.now_ns;
@@ -151,6 +154,7 @@ return_note(struct vr *r, const struct message_header *first)
 		a->trip_ns =
 		    max_u64(r->me.now_ns - relay->sent_ns, a->trip_ns - a->trip_ns / TRIP_DECAY);
 	a->returned = max_u64(a->returned, relay->ordinal);
+	a->returns++;
 	relay->sent_ns = 0;
 	if (a->timed_slot == 0) {
 		a->timed_slot = sequenced_of(r)->taken(r) + 1;
@@ -238,6 +242,11 @@ sequenced_review(struct vr *r)
 	bool lasts = (a->crowded && ++a->reviews < 1U << a->relapses) || is_full(r) ||
 		     requests_waited_ns(&r->requests) > period_ns(r);
 	lost_requeue(r);
+	/* A burst may overflow the sequencer's reassembly buffers, and so may each repeat of it. */
+	bool lossy = sequenced_of(r)->relays - a->reviewed > LOSSY_PART * a->returns;
+	a->window = lasts && lossy ? a->returns : 0;
+	a->reviewed = sequenced_of(r)->relays;
+	a->returns = 0;
 	a->crowded = false;
 	a->review_ns = lasts ? r->me.now_ns + period_ns(r) : 0;
 	a->ended_ns = r->me.now_ns;
@@ -273,6 +282,9 @@ sequenced_relay_ns(const struct vr *r)
 	/* What comes back to a full log is lost. In NOPaxos it would fill the next view's, too. */
 	if (s->admission.crowded && !s->fits(r, relay_slot(r)))
 		return is_full(r) ? TIME_NEVER : under_way_ns(r);
+	if (s->admission.window != 0 && s->relays - s->admission.returned >= s->admission.window &&
+	    r->me.now_ns < under_way_ns(r))
+		return under_way_ns(r);
 	uint64_t oldest_ns = requests_oldest_ns(&r->requests);
 	if (oldest_ns <= s->begun_ns || oldest_ns <= s->detour_ns || oldest_ns == TIME_NEVER)
 		return oldest_ns;

@@ -65,6 +65,9 @@ struct admission {
 	replica_set untold;    /* those that may not know whether to divert */
 	replica_set diverters; /* those that have diverted a request */
 	uint64_t tell_ns;      /* none is told again before this */
+	uint64_t reviewed;     /* relays sent before the last review */
+	uint64_t returns;      /* that have come back since */
+	uint64_t window;       /* relays under way, at most; 0: no limit */
 };
 
 /* The first member of the protocol's state at vr_extension(). */

@@ -147,7 +147,8 @@ on_status(struct neobft *r, const struct message *m, struct outbox *out)
 		p->stuck_ns = p->stuck_ns != 0 ? p->stuck_ns : r->me.now_ns;
 		return;
 	}
-	if (p->stuck_ns != 0)
+	/* A pause of this replica would pass for a long write, and excuse a hung disk later. */
+	if (p->stuck_ns != 0 && p->stuck_ns >= leniency_woken_ns(&r->leniency, &r->me))
 		p->write_ns = max_u64(p->write_ns, p->lagged_ns - p->stuck_ns);
 	p->stuck_ns = 0;
 	p->rank = max_u64(p->rank, standing.rank); /* a liar may replay an old one */

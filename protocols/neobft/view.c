@@ -40,6 +40,8 @@ wish_say(const struct neobft *r, struct outbox *out)
 	neobft_tell(r, &word, out);
 }
 
+static bool is_spare_relieved(const struct neobft *r);
+
 /* Once it has sent a VIEW-CHANGE, a replica binds itself no more in the views before. */
 void
 neobft_view_leave(struct neobft *r, uint64_t view, struct outbox *out)
@@ -49,9 +51,9 @@ neobft_view_leave(struct neobft *r, uint64_t view, struct outbox *out)
 	if (r->active && RULE(NEOBFT_BOUND_FORGOTTEN))
 		r->bound = reached > r->bound ? reached : r->bound;
 	bool lasted = r->me.now_ns - r->change_ns > PROVEN_TIMEOUTS * r->me.config.view_timeout_ns;
-	if (r->active && neobft_is_spare(r, neobft_source(r)))
+	if (is_spare_relieved(r))
 		r->spare_doublings = min_u32(r->spare_doublings + 1, SPARE_DOUBLINGS_MAX);
-	else if (r->active && lasted)
+	else if (r->active && lasted && !neobft_is_spare(r, neobft_source(r)))
 		r->spare_doublings = 0;
 	r->active = false;
 	r->starting = false;

@@ -159,6 +159,20 @@ spare_gives_way(void)
 	scenario_tell(&s);
 }
 
+static void
+restarts_do_not_prolong_a_spare(void)
+{
+	struct scenario s = outage_of(1, 5, 0, 4000 * MS);
+	s.rules[1] = (struct scenario_rule){.act = SCENARIO_FAULT,
+	    .at_ns = 500 * MS,
+	    .every_ns = 300 * MS,
+	    .times = 12,
+	    .fault = {.kind = FAULT_AMNESIA, .from = R(4 + CLIENT_NODES + SPARE), .end_ns = MS}};
+	s.horizon_ns = 6000 * MS;
+	s.expect = spare_was_relieved;
+	scenario_tell(&s);
+}
+
 static bool
 is_long(struct sim *sim, const struct message_header *h, uint16_t to)
 {
@@ -877,6 +891,7 @@ static const struct unit_story stories[] = {
     STORY(last_of_four_sequencers),
     STORY(spoiled_leader_is_passed),
     STORY(spare_gives_way),
+    STORY(restarts_do_not_prolong_a_spare),
     STORY(spare_is_left_ever_more_rarely),
 };
 

@@ -82,8 +82,10 @@ vitals_disk_probe(struct vitals *v, uint64_t written, struct outbox *out)
 bool
 vitals_disk_is_stale(const struct vitals *v)
 {
+	/* Writes that pile up would fill the journal's buffers, and so hold up all input. */
+	uint64_t lost_ns = v->disk_pending > 0 ? 2 * v->disk_ns : 0;
 	return v->disk_ns > v->me->config.view_timeout_ns / REMEASURE_PART &&
-	       v->disk_due_ns <= v->me->now_ns;
+	       v->disk_due_ns + lost_ns <= v->me->now_ns;
 }
 
 void
@@ -223,6 +225,10 @@ gaps_update(struct vitals *v, struct vitals_peer *peer, const struct vitals_prob
 	/* A slow disk explains a long silence better than lost bursts do. */
 	if (me->now_ns - heard_ns > GAPS_TIMEOUTS_MAX * me->config.view_timeout_ns &&
 	    answer->disk_ns > me->config.view_timeout_ns)
+		peer->gaps = (struct gaps){0};
+	/* So the gaps end when that disk recovers. */
+	if (peer->disk_ns > me->config.view_timeout_ns &&
+	    answer->disk_ns < peer->disk_ns / SLOW_FACTOR)
 		peer->gaps = (struct gaps){0};
 	v->gap_ns = gap_longest_ns(v, me->everybody);
 }

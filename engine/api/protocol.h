@@ -129,6 +129,9 @@ struct executed {
 	bool last; /* the batch is done, and its memory is the protocol's again */
 };
 
+/* How long a state transfer awaits an answer, unless its peer has proven to be slower. */
+#define TRANSFER_TIMEOUT_NS_MAX 1000000000ULL
+
 /*
  * Where the state is now. Batches that were delivered and not reported as
  * executed have been forgotten: the next one to deliver is seq + 1.

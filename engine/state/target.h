@@ -8,9 +8,6 @@
 
 #include "engine/state/transfer.h"
 
-/* How long an answer may take, unless its peer has proven to be slower. */
-#define TRANSFER_TIMEOUT_NS_MAX 1000000000ULL
-
 /* When the present target is to be left for a deferred one; TIME_NEVER. */
 uint64_t target_deadline(const struct transfer *t);
 void target_leave(struct transfer *t, uint64_t now_ns);

@@ -16,8 +16,9 @@ enum {
 	TRIP_DECAY = 8,
 	HOLD_COMMITS = 4, /* see under_way_ns() */
 	SPREADS_MAX = 16,
-	LOSSY_PART = 4,	  /* of the relays: if fewer come back, only so many go out at once */
-	RELAPSES_MAX = 5, /* each doubles the reviews until direct numbering is tried again */
+	CALM_PERIODS = 16, /* without an overflow, until `spreads` falls by one */
+	LOSSY_PART = 4,	   /* of the relays: if fewer come back, only so many go out at once */
+	RELAPSES_MAX = 5,  /* each doubles the reviews until direct numbering is tried again */
 };
 
 static bool
@@ -241,6 +242,11 @@ sequenced_review(struct vr *r)
 	/* Slots are held for relays on their way, so the diversion itself may cause the queue. */
 	bool lasts = (a->crowded && ++a->reviews < 1U << a->relapses) || is_full(r) ||
 		     requests_waited_ns(&r->requests) > period_ns(r);
+	/* An overload can outlast the jitter that has spread the relays out. */
+	if (a->spreads > 0 && r->me.now_ns - a->spread_ns > CALM_PERIODS * period_ns(r)) {
+		a->spreads--;
+		a->spread_ns = r->me.now_ns;
+	}
 	lost_requeue(r);
 	/* A burst may overflow the sequencer's reassembly buffers, and so may each repeat of it. */
 	bool lossy = sequenced_of(r)->relays - a->reviewed > LOSSY_PART * a->returns;

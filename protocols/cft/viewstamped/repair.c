@@ -7,12 +7,11 @@
 #include "protocols/cft/viewstamped/replica.h"
 
 enum {
-	ORPHAN_TIMEOUTS = 4,	  /* until a transfer is cancelled whose state nobody confirms */
-	ORPHAN_ASKS = 3,	  /* unanswered ones before that, since repeats may be rare */
-	STUCK_TIMEOUTS = 8,	  /* without a block, until confirmations count no more */
-	REST_FACTOR = 4,	  /* times as long as blocks had come is added, */
-	ENGINE_TIMEOUT_MS = 1000, /* counting no more than a transfer's longest timeout */
-	FETCH_AHEAD = 2,	  /* in word_note.ask: one numbered request, wherever it lies */
+	ORPHAN_TIMEOUTS = 4, /* until a transfer is cancelled whose state nobody confirms */
+	ORPHAN_ASKS = 3,     /* unanswered ones before that, since repeats may be rare */
+	STUCK_TIMEOUTS = 8,  /* without a block, until confirmations count no more */
+	REST_FACTOR = 4,     /* times as long as blocks had come is added to that */
+	FETCH_AHEAD = 2,     /* in word_note.ask: one numbered request, wherever it lies */
 };
 
 /* ---- entries ------------------------------------------------------------------------ */
@@ -194,7 +193,7 @@ vr_repair_is_stuck(const struct vr *r)
 	uint64_t timeouts = STUCK_TIMEOUTS * (r->premature + UINT64_C(1));
 	/* The engine rests after losses, for longer on slow links, where more is at stake, too. */
 	uint64_t rest_ns = REST_FACTOR * min_u64(r->apply.transferred_ns - r->transfer_ns,
-					     ENGINE_TIMEOUT_MS * UINT64_C(1000000));
+					     TRANSFER_TIMEOUT_NS_MAX);
 	uint64_t wait_ns = timeouts * r->me.config.view_timeout_ns + rest_ns;
 	return r->undoing == 0 && apply_transfer_idle_ns(&r->apply) > wait_ns;
 }
@@ -203,7 +202,9 @@ vr_repair_is_stuck(const struct vr *r)
 static void
 transfer_to(struct vr *r, const struct message *m, struct outbox *out)
 {
-	if (vr_repair_is_stuck(r)) {
+	/* The holder of the abandoned state may still offer it, and so undo the retreat at once. */
+	bool retreats = r->apply.moving && (m == NULL || m->header->seq < r->apply.fetching);
+	if (retreats || vr_repair_is_stuck(r)) {
 		r->stuck_on = r->apply.fetching;
 		r->shunned_ns = r->me.now_ns;
 	}
@@ -322,9 +323,11 @@ vr_repair_on_state(struct vr *r, const struct moved *moved, struct outbox *out)
 	if (moved->done && moved->seq == r->apply.fetching)
 		VR_HOOK(r->hooks.on_fetched, r);
 	r->decided = r->decided > r->log.committed ? r->decided : r->log.committed;
-	r->progress_ns = r->me.now_ns;
-	r->change_ns = r->me.now_ns;
 	/* Rollbacks and cancelled transfers can follow each other, while no request is served. */
+	if (undoing != 0 || advances || skips) {
+		r->progress_ns = r->me.now_ns;
+		r->change_ns = r->me.now_ns;
+	}
 	if (undoing == 0 && advances)
 		r->requests.head_ns = r->me.now_ns;
 	requests_moved(&r->requests);

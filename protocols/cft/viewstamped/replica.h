@@ -202,8 +202,8 @@ struct vr {
 	uint64_t unconfirmed;  /* questions about it since then */
 	uint64_t cancelled;    /* the checkpoint whose transfer was last given up, or 0 */
 	uint32_t premature;    /* cancellations that a late confirmation has proved wrong */
-	uint64_t stuck_on;     /* the checkpoint whose transfer last got no blocks, or 0 */
-	uint64_t shunned_ns;   /* since when offers of it are ignored */
+	uint64_t stuck_on; /* the checkpoint whose transfer last got stuck or was given up, or 0 */
+	uint64_t shunned_ns; /* since when offers of it are ignored */
 
 	/* Only where replicas execute ahead of the commit-number. */
 	uint64_t exact;	  /* up to here the log is known to be the leader's */

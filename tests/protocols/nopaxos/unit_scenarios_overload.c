@@ -117,6 +117,33 @@ static const struct scenario paused_host_scenario = {
     .expect = review_comes_soon,
 };
 
+static const char *
+relays_close_up(struct sim *sim)
+{
+	struct vr *r = node_machine(&sim->nodes[0], 0);
+	struct admission *a = &sequenced_of(r)->admission;
+	sequenced_on_overload(r);
+	a->spreads = 2;
+	sequenced_review(r);
+	if (a->spreads != 2)
+		return "relays close up right after an overflow";
+	for (uint32_t i = 0; i < 64; i++) {
+		r->me.now_ns += r->me.config.view_timeout_ns;
+		sequenced_review(r);
+	}
+	return a->spreads == 0 ? NULL : "relays stay spread out";
+}
+
+static const struct scenario calm_scenario = {
+    .id = "O5",
+    .story = "jitter has spread the relays out, and ends before the overload does",
+    .mode = "nopaxos",
+    .operations = 20,
+    .horizon_ns = 10 * MS,
+    .expect = relays_close_up,
+};
+
+TELL(calm)
 TELL(paused_host)
 TELL(batches)
 TELL(nopaxos_ends)
@@ -126,6 +153,7 @@ TELL(old_sequencer)
 
 static const struct unit_story stories[] = {
     STORY(paused_host),
+    STORY(calm),
     STORY(batches),
     STORY(nopaxos_ends),
     STORY(specpaxos_ends),

@@ -678,14 +678,18 @@ client_waits(const struct sim *sim, uint32_t index, uint32_t operation)
 }
 
 /*
- * A shrunk pool serves a crowd in turns, each of which can take the longest timeout. That excuses
- * a wait only until each client could have had two more answers than the `answers` at its start.
+ * A shrunk pool serves a crowd in turns, each of which can take the longest timeout. So does a
+ * short log behind a sequencer, whose batches must fit a frame. That excuses a wait only until each
+ * client could have had two more answers than the `answers` at its start.
  */
 static void
 turn_await(struct sim *sim, uint32_t index, uint32_t operation, uint64_t answers)
 {
 	uint32_t held_max = sim->plan.protocol.held_max;
 	uint64_t turns = held_max != 0 ? sim->options.clients / held_max : 0;
+	uint64_t slots = UINT64_C(2) * sim->plan.protocol.checkpoint_interval;
+	if (sim->sequencers_count != 0)
+		turns = max_u64(turns, sim->options.clients / slots);
 	uint64_t more = max_u64(turns << BACKOFF_DOUBLINGS_MAX, ADAPT_TIMEOUTS) - ADAPT_TIMEOUTS;
 	uint64_t end_ns = sim->now_ns + more * sim->options.view_timeout_ns;
 	while (client_waits(sim, index, operation) && sim->now_ns < end_ns &&

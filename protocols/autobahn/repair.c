@@ -3,7 +3,7 @@
 #include "protocols/autobahn/replica.h"
 #include "protocols/bft/questions.h"
 
-enum { STATUS_TICKS = 4, FETCH_SLOTS = 32 };
+enum { STATUS_TICKS = 4, FETCH_SLOTS = 32, HELD_TICKS = 2 * LANES_TICKS };
 enum { RESIGNS = 1, RESIGNS_HASTILY = 2 }; /* the lenient detector ignores the latter */
 
 static struct column
@@ -64,6 +64,17 @@ absent_update(struct autobahn *r)
 	r->absent = r->suspected & ~(leniency_applies(&r->leniency) ? trusted : 0);
 }
 
+/* Later slots may have committed every tip, and still the lowest keeps them from being executed. */
+static void
+starved_update(struct autobahn *r)
+{
+	bool overtaken = false;
+	for (uint64_t slot = r->committed + 2; slot <= r->committed + AUTOBAHN_OPEN; slot++)
+		overtaken |= decided_at(r, slot) != NULL;
+	r->held_ticks = overtaken && r->committed == r->tick_committed ? r->held_ticks + 1 : 0;
+	r->starved = lanes_are_starved(&r->lanes) || r->held_ticks > HELD_TICKS;
+}
+
 void
 autobahn_tick(struct autobahn *r, struct outbox *out)
 {
@@ -80,7 +91,7 @@ autobahn_tick(struct autobahn *r, struct outbox *out)
 	/* A liar can make others look slow. At most f are skipped, so the latest verdicts count. */
 	struct column ends = COLUMN_OF(r->peers, slow_ns, config->replicas_count);
 	uint64_t past_ns = column_reached_by(ends, quorum_weak(config->faults));
-	r->starved = lanes_are_starved(&r->lanes);
+	starved_update(r);
 	absent_update(r);
 	r->slow = r->starved ? 0 : column_at_least(ends, max_u64(past_ns, r->me.now_ns) + 1);
 	heartbeat_tick(&r->heartbeat,

@@ -144,15 +144,36 @@ patience(const struct chain *r, uint64_t view)
 	return min_u64(max_u64(short_ns, least_ns), whole_ns);
 }
 
+/*
+ * The mean forgets a slow time only over many rotations, in each of which a liar would get a long
+ * timeout. So it is dropped once every leader that is not suspect has been quick with requests.
+ */
+static void
+slow_pace_review(struct chain *r, uint64_t taken_ns)
+{
+	const struct block *b = tree_find(&r->tree, r->high.head.digest32);
+	uint64_t quick_ns = r->me.config.view_timeout_ns / PACES_PER_TIMEOUT;
+	if (taken_ns > quick_ns && !is_suspect(r, r->view))
+		r->quick = 0;
+	if (taken_ns <= quick_ns && b != NULL && b->batch_size > 0)
+		r->quick |= replica_bit(leader_of(r, r->view));
+	if ((r->quick | r->suspects) != r->me.everybody || quorum_count(r->quick) < r->me.quorum)
+		return;
+	r->pace_ns = quick_ns;
+	r->quick = 0;
+}
+
 /* A view ends with its QC: how long has it taken, if there was work all the time? */
 static void
 pace_note(struct chain *r)
 {
 	if (!r->working || r->high.head.view != r->view || r->given_up >= r->view)
 		return;
+	uint64_t taken_ns = r->me.now_ns - r->timer_ns;
+	if (r->pace_ns > r->me.config.view_timeout_ns)
+		slow_pace_review(r, taken_ns);
 	if ((r->heartbeat.slow | r->laggards.mask) != 0 && hangs_on_suspect(r, r->view))
 		return;
-	uint64_t taken_ns = r->me.now_ns - r->timer_ns;
 	if (r->pace_ns == 0)
 		r->pace_ns = taken_ns;
 	r->pace_ns += taken_ns / PACE_WEIGHT - r->pace_ns / PACE_WEIGHT;

@@ -246,9 +246,12 @@ time_judge(const struct oracle *o, const struct executor_batch *batch)
 	return time->us;
 }
 
-/* If correct clocks are far apart, a proposer uses a peer's, which it reads late: cft/clocks.h. */
+/*
+ * If correct clocks are far apart, or have been since `asked_ns`, a proposer uses a peer's, which
+ * it reads late: cft/clocks.h.
+ */
 static uint64_t
-reading_error_us(const struct sim *sim)
+reading_error_us(const struct sim *sim, uint64_t asked_ns)
 {
 	enum { AGREE_US = 750000, STALE_US = 250000 };
 	uint64_t least_us = UINT64_MAX;
@@ -259,7 +262,8 @@ reading_error_us(const struct sim *sim)
 		least_us = min_u64(least_us, node_wall_us(&sim->nodes[i]));
 		most_us = max_u64(most_us, node_wall_us(&sim->nodes[i]));
 	}
-	return !sim->plan.protocol.byzantine && most_us - least_us > AGREE_US ? STALE_US : 0;
+	bool apart = most_us - least_us > AGREE_US || sim->oracle.clock_set_ns > asked_ns;
+	return !sim->plan.protocol.byzantine && apart ? STALE_US : 0;
 }
 
 /*
@@ -282,7 +286,8 @@ time_fits(const struct oracle *o, const struct oracle_slot *s, uint64_t time_us)
 			   REQUESTS_LATE_TIMEOUTS * (config->view_timeout_ns << BACKOFF_MAX) / 1000;
 	const struct asked *a = &s->list[s->executed - 1];
 	uint64_t asked_us = SIM_EPOCH_US + a->kv.op.invoke_ns / 1000;
-	if (time_us + late_us < asked_us && time_us + late_us + reading_error_us(o->sim) < asked_us)
+	if (time_us + late_us < asked_us &&
+	    time_us + late_us + reading_error_us(o->sim, a->kv.op.invoke_ns) < asked_us)
 		sim_fail(o->sim, "time: slot %u's operation %u is executed before it was asked for",
 		    a->kv.op.client, s->executed);
 }

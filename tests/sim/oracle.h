@@ -91,6 +91,7 @@ struct oracle {
 	uint64_t head;		   /* the highest position that somebody executed */
 	struct content **contents; /* tentative: of each position */
 	uint64_t contents_capacity;
+	uint64_t clock_set_ns;	/* when a wrong time of day last ended or changed */
 	bool clock_behind;	/* a correct node had a time of day that was far behind */
 	uint64_t shared_seen;	/* by the clients of mix_store.c */
 	bool gaps;		/* positions whose content nobody knows any more */

@@ -111,6 +111,8 @@ node_follow(struct sim_node *node)
 	uint64_t rate = SIM_RATE_ONE;
 	bool broken = false;
 	uint64_t disk_ns = 0;
+	if (node->wall_offset_us != 0)
+		sim->oracle.clock_set_ns = sim->now_ns;
 	node->wall_offset_us = 0;
 	for (uint32_t i = 0; i < sim->active_count; i++) {
 		const struct fault *f = &sim->schedule.list[sim->active[i]];

@@ -61,7 +61,7 @@ enum fault_kind {
 	FAULT_INVENT,	   /* votes for everything, forks, answers that nobody asked for */
 	/* Messages of some types between two nodes. amount: mask, bit t for MESSAGE_PROTOCOL + t.
 	 */
-	FAULT_UNHEARD, /* they are lost */
+	FAULT_UNHEARD, /* they are lost; with `type`, those of that type instead */
 	FAULT_KEPT,    /* they arrive when it ends */
 	/* The clients of all nodes ask for nothing new. */
 	FAULT_QUIET,

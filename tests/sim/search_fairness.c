@@ -151,6 +151,23 @@ solitude_add(struct drawer *d, replica_set client, replica_set replica, replica_
 		lasting_add(d, (struct fault){.kind = FAULT_CRASH, .from = dead});
 }
 
+/* The leader loses its long frames, and its short ones outrun those of the healthy replicas. */
+static void
+survivors_hinder(struct drawer *d)
+{
+	uint64_t amount = PICK(&d->random, 2, 5, 7, 12, 24) * d->timeout_ns / 8;
+	enum fault_kind kind = PICK(&d->random, FAULT_SLOW, FAULT_SLOW, FAULT_BURSTS);
+	lasting_add(d, (struct fault){.kind = FAULT_BLACK_HOLE,
+			   .from = ROLE_LEADER,
+			   .to = d->all,
+			   .amount = 2 * sizeof(struct message_header) + below(d, 192)});
+	if (d->model->durable && chance(d, 30))
+		link_add(d, FAULT_SLOW_DISK, ROLE_BACKUPS, 0, amount);
+	else
+		link_add(d, kind, ROLE_BACKUPS, ROLE_BACKUPS, amount);
+	add(d, (struct fault){.kind = FAULT_FULL_LOAD, .amount = 1});
+}
+
 void
 search_fairness_ending(struct drawer *d, bool liars_go_on)
 {
@@ -158,7 +175,8 @@ search_fairness_ending(struct drawer *d, bool liars_go_on)
 	replica_set client = one_of(d, d->clients);
 	replica_set dead = liars_go_on ? 0 : d->liars | twins_of(d);
 	bool alone = chance(d, 35);
-	bool crashes = d->liars == 0 && chance(d, alone ? 70 : 30);
+	bool degrades = d->liars == 0 && chance(d, 10);
+	bool crashes = d->liars == 0 && !degrades && chance(d, alone ? 70 : 30);
 	for (uint32_t i = 0; crashes && i < d->model->faults; i++)
 		dead |= one_of(d, d->replicas & ~replica);
 	search_earlier_faults_end(d);
@@ -173,6 +191,10 @@ search_fairness_ending(struct drawer *d, bool liars_go_on)
 	    d, FAULT_SLOW, d->all, d->all, d->timeout_ns / PICK(&d->random, 3, 8, 16, 32, 128));
 	add(d, (struct fault){.kind = FAULT_FULL_LOAD, .amount = 1});
 	step_now(d, STEPS_COUNT);
+	if (degrades) {
+		survivors_hinder(d);
+		return;
+	}
 	if (liars_go_on && d->liars != 0)
 		liars_draw(d, client);
 	if (d->clients_lie && !alone && chance(d, 70))

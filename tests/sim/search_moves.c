@@ -302,12 +302,52 @@ holders_lose(struct drawer *d)
 	lasting_add(d, (struct fault){.kind = FAULT_CRASH, .from = holders});
 }
 
+/* A replica falls behind, and from then on fetches a state that never arrives. */
+static void
+transfer_prolong(struct drawer *d)
+{
+	replica_set laggard = one_of(d, d->replicas);
+	step_now(d, 4);
+	add(d, (struct fault){.kind = FAULT_PARTITION, .from = laggard, .to = d->all});
+	lasting_add(
+	    d, (struct fault){
+		   .kind = FAULT_UNHEARD, .type = MESSAGE_BLOCKS, .from = d->all, .to = laggard});
+	for (uint32_t i = 0; i < 3; i++)
+		wait_for(d, CUE_LOADED);
+	wait_for(d, CUE_FETCHING);
+}
+
+/* Failure detectors have long been wrong, and grown lenient, when a disk hangs. */
+static void
+hang_after_bursts(struct drawer *d)
+{
+	step_now(d, 2);
+	add(d, (struct fault){.kind = FAULT_BURSTS,
+		   .from = d->replicas,
+		   .to = d->replicas,
+		   .amount = (4 + below(d, 10)) * d->timeout_ns});
+	add(d, (struct fault){.kind = FAULT_LOAD, .amount = d->sim->options.clients});
+	unheard_add(d, d->replicas, chance(d, 50) ? sim_normal_case(d->sim) | FAULT_ORDERED : 0);
+	wait_ns(d, (50 + below(d, 300)) * d->timeout_ns);
+	step_now(d, 1);
+	lasting_add(d, (struct fault){.kind = FAULT_SLOW_DISK,
+			   .from = chance(d, 50) ? ROLE_LEADER : one_of(d, d->replicas),
+			   .amount = OPEN_TIMEOUTS * d->timeout_ns});
+}
+
 void
 search_outage_ending(struct drawer *d)
 {
 	bool cut = d->sequencers != 0 && chance(d, 25);
 	search_earlier_faults_end(d);
-	bool hangs = !cut && d->model->durable && chance(d, 50);
+	bool fetches = !cut && chance(d, 25);
+	if (fetches)
+		transfer_prolong(d);
+	bool hangs = !cut && !fetches && d->model->durable && chance(d, 50);
+	if (hangs && chance(d, 20)) {
+		hang_after_bursts(d);
+		return;
+	}
 	/* A write that a leap has prolonged would excuse the hung one, until it is forgotten. */
 	bool waits = hangs && d->model->byzantine;
 	step_now(d, 2 + waits);
@@ -329,7 +369,7 @@ search_outage_ending(struct drawer *d)
 		lasting_add(d, (struct fault){.kind = FAULT_SLOW_DISK,
 				   .from = ROLE_LEADER,
 				   .amount = OPEN_TIMEOUTS * d->timeout_ns});
-	} else {
+	} else if (!fetches) {
 		holders_lose(d);
 	}
 }

@@ -148,6 +148,8 @@ concerns(const struct sim *sim, const struct fault *f, const struct sim_passage 
 		return true;
 	if (f->kind == FAULT_BLACK_HOLE)
 		return passage->packet->size > f->amount;
+	if (f->kind == FAULT_UNHEARD && f->type != 0)
+		return header->type == f->type;
 	if (f->kind == FAULT_SLOW_BATCHES)
 		return header->type == MESSAGE_SEGMENT ||
 		       carries_request(

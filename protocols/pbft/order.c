@@ -436,6 +436,8 @@ order_adopt(struct pbft *r)
 	if (!r->active)
 		return;
 	if (replica_leads(r)) {
+		/* Proposals of a former life may have been decided without it. */
+		r->proposed = max_u64(r->proposed, r->committed);
 		end = min_u64(end, r->proposed);
 		r->accepted_max = max_u64(r->accepted_max, r->committed);
 	}

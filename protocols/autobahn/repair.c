@@ -24,10 +24,12 @@ is_deaf(const struct autobahn *r, uint64_t timeouts)
 static void
 status_send(struct autobahn *r, struct outbox *out)
 {
-	bool resigns = r->me.now_ns < r->resigned_ns || is_deaf(r, LENIENCY_TIMEOUTS);
 	/* A STATUS waits for no disk, so it would hide one that hangs, and holds up a COMMIT. */
 	bool late = r->starved || r->heartbeat.writing_ns != 0;
 	bool hangs = late && heartbeat_disk_hangs(&r->heartbeat, out);
+	r->hung_ticks = hangs ? r->hung_ticks + STATUS_TICKS : 0;
+	bool resigns = r->me.now_ns < r->resigned_ns || is_deaf(r, LENIENCY_TIMEOUTS) ||
+		       r->heartbeat.fetches || r->hung_ticks > LENIENCY_TIMEOUTS * LANES_TICKS;
 	uint64_t hasty = is_deaf(r, 2) || hangs ? RESIGNS_HASTILY : 0;
 	const struct autobahn_status status = {.committed = r->committed,
 	    .stable = r->checkpoints.stable,
@@ -94,8 +96,10 @@ autobahn_tick(struct autobahn *r, struct outbox *out)
 	starved_update(r);
 	absent_update(r);
 	r->slow = r->starved ? 0 : column_at_least(ends, max_u64(past_ns, r->me.now_ns) + 1);
-	heartbeat_tick(&r->heartbeat,
-	    &(struct heartbeat_status){0, r->recovering, r->committed != r->tick_committed}, out);
+	const struct heartbeat_status status = {.recovering = r->recovering,
+	    .progressed = r->committed != r->tick_committed,
+	    .moving = r->checkpoints.moving};
+	heartbeat_tick(&r->heartbeat, &status, out);
 	r->tick_committed = r->committed;
 	if (r->tick++ % STATUS_TICKS == 0 || r->recovering || r->me.now_ns < r->resigned_ns)
 		status_send(r, out);

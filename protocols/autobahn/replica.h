@@ -126,6 +126,7 @@ struct autobahn {
 	uint64_t resigned_ns; /* until then it asks not to be waited for */
 	uint64_t tick_committed;
 	uint64_t held_ticks; /* for which the lowest open slot has held up a decided one */
+	uint64_t hung_ticks; /* for which the disk has seemed to hang */
 	struct heartbeat heartbeat;
 
 	bool recovering;

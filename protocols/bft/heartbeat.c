@@ -8,7 +8,7 @@
 
 enum {
 	FLAG_ASKS = 1 << 0,
-	FLAG_UNABLE = 1 << 1, /* the sender recovers, or hears no quorum */
+	FLAG_UNABLE = 1 << 1, /* the sender recovers, fetches a state, or hears no quorum */
 	FLAG_SLOW = 1 << 2,
 	FLAG_RESIGNS = 1 << 3, /* the digest is a struct resignation_note */
 	FLAG_WAITS = 1 << 4,   /* it hears no quorum, but the others' slow disks may explain that */
@@ -58,6 +58,7 @@ beat(struct heartbeat *h, uint64_t flags, struct outbox *out)
 	struct word word = {
 	    .type = h->type,
 	    .view = flags | (heartbeat_disk_is_slow(h) ? FLAG_SLOW : 0) |
+		    (h->fetches ? FLAG_UNABLE | FLAG_RECOVERS : 0) |
 		    question_number(me, &h->number) << NUMBER_SHIFT,
 	    .seq = h->disk_ns[me->config.self],
 	};
@@ -447,6 +448,8 @@ heartbeat_tick(struct heartbeat *h, const struct heartbeat_status *status, struc
 		disk_probe(h, out);
 	bool unable = status->recovering || quorum_count(heard | h->late) < me->quorum;
 	h->expects = status->backoff > HEARTBEAT_BACKOFF_FREE;
+	h->settled_ns = status->moving ? h->settled_ns : me->now_ns;
+	h->fetches = me->now_ns - h->settled_ns > me->config.view_timeout_ns;
 	bool deaf = h->expects && !trusted_update(h);
 	alive_update(h);
 	if (h->expects || (writes && disk_is_doubtful(h))) {

@@ -28,6 +28,8 @@ struct heartbeat {
 	uint8_t type;	      /* of the message in this protocol */
 	bool untimed;	      /* set by a protocol none of whose waits depend on disk samples */
 	bool expects;	      /* it asks for heartbeats at every tick */
+	bool fetches;	      /* at the last tick, a state had been on its way for a view timeout */
+	uint64_t settled_ns;  /* the last tick at which none was */
 	uint32_t slow_count;  /* consecutive samples in which the own disk was the slow one */
 	replica_set heard;    /* mask: other replicas that were recently heard */
 	replica_set timely;   /* mask: replicas that were recently heard, and can take part */
@@ -74,6 +76,7 @@ struct heartbeat_status {
 	uint32_t backoff; /* doublings of the view timeout */
 	bool recovering;
 	bool progressed; /* something was executed since the last tick */
+	bool moving;	 /* a state is on its way, and until then this replica cannot lead */
 };
 
 /* `me` stays with *h. */

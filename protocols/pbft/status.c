@@ -255,8 +255,10 @@ status_tick(struct pbft *r, struct outbox *out)
 	r->tick_executed = r->executed;
 	r->tick_committed = r->committed;
 	signing_tick(&r->signing, &r->requests, moved, out);
-	heartbeat_tick(
-	    &r->heartbeat, &(struct heartbeat_status){r->backoff.doublings, r->silent, moved}, out);
+	heartbeat_tick(&r->heartbeat,
+	    &(struct heartbeat_status){
+		r->backoff.doublings, r->silent, moved, r->checkpoints.moving},
+	    out);
 	/* A liar's own pauses must not extend a timeout that is long already. */
 	if (r->delivered == r->executed && r->backoff.doublings > HEARTBEAT_BACKOFF_FREE)
 		r->siblings.blamed_ns = r->me.now_ns;

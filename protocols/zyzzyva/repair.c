@@ -126,8 +126,8 @@ repair_tick(struct zyzzyva *r, struct outbox *out)
 		r->status_due = true;
 	}
 	signing_tick(&r->signing, &r->requests, moved, out);
-	heartbeat_tick(
-	    &r->heartbeat, &(struct heartbeat_status){r->backoff.doublings, r->silent, moved}, out);
+	heartbeat_tick(&r->heartbeat,
+	    &(struct heartbeat_status){r->backoff.doublings, r->silent, moved, r->moving}, out);
 	bool refuses = r->active && r->refused > r->top;
 	refuses &= r->me.now_ns >= r->signing.remembered_ns; /* else a client may be the cause */
 	churn_tick(&r->churn, &r->me, &r->backoff, r->me.view,

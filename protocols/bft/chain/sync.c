@@ -639,8 +639,10 @@ sync_tick(struct chain *r, struct outbox *out)
 		r->refused = (struct qc_head){0};
 	requests_look_again(&r->requests);
 	signing_tick(&r->signing, &r->requests, moved, out);
-	heartbeat_tick(
-	    &r->heartbeat, &(struct heartbeat_status){r->backoff.doublings, r->silent, moved}, out);
+	heartbeat_tick(&r->heartbeat,
+	    &(struct heartbeat_status){
+		r->backoff.doublings, r->silent, moved, r->checkpoints.moving},
+	    out);
 	r->suspects |= r->heartbeat.slow;
 	r->cut_short = r->backoff.doublings > HEARTBEAT_BACKOFF_FREE ? r->cut_short : 0;
 	r->misjudged = r->cut_short & (r->misjudged | r->heartbeat.alive);

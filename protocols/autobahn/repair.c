@@ -4,6 +4,8 @@
 #include "protocols/bft/questions.h"
 
 enum { STATUS_TICKS = 4, FETCH_SLOTS = 32, HELD_TICKS = 2 * LANES_TICKS };
+/* With the four timeouts until a hang shows, as long as the lenient detector awaits the dead. */
+enum { HUNG_TICKS = (LENIENCY_TIMEOUTS - 4) * LANES_TICKS };
 enum { RESIGNS = 1, RESIGNS_HASTILY = 2 }; /* the lenient detector ignores the latter */
 
 static struct column
@@ -29,7 +31,7 @@ status_send(struct autobahn *r, struct outbox *out)
 	bool hangs = late && heartbeat_disk_hangs(&r->heartbeat, out);
 	r->hung_ticks = hangs ? r->hung_ticks + STATUS_TICKS : 0;
 	bool resigns = r->me.now_ns < r->resigned_ns || is_deaf(r, LENIENCY_TIMEOUTS) ||
-		       r->heartbeat.fetches || r->hung_ticks > LENIENCY_TIMEOUTS * LANES_TICKS;
+		       r->heartbeat.fetches || r->hung_ticks > HUNG_TICKS;
 	uint64_t hasty = is_deaf(r, 2) || hangs ? RESIGNS_HASTILY : 0;
 	const struct autobahn_status status = {.committed = r->committed,
 	    .stable = r->checkpoints.stable,

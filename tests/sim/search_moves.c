@@ -321,7 +321,7 @@ transfer_prolong(struct drawer *d)
 static void
 hang_after_bursts(struct drawer *d)
 {
-	step_now(d, 2);
+	step_now(d, 4); /* beyond the end, whose horizon then allows for the last burst */
 	add(d, (struct fault){.kind = FAULT_BURSTS,
 		   .from = d->replicas,
 		   .to = d->replicas,

@@ -404,7 +404,9 @@ lasting_admit(struct sim *sim, const struct fault *f)
 		       f->amount <= sim->options.view_timeout_ns / SWARM_DISTANT_PART;
 	/* A short log may then serve one client per round trip or write. */
 	bool crowd = sim->config->search && sim->options.clients >= CROWD_CLIENTS;
-	if (distant || (crowd && f->kind == FAULT_SLOW_DISK))
+	/* And a leader slows down for a laggard, until that has missed too many states. */
+	bool lags = f->kind == FAULT_UNHEARD && f->type == MESSAGE_BLOCKS;
+	if (distant || lags || (crowd && f->kind == FAULT_SLOW_DISK))
 		sim->service.excused =
 		    max_u64(sim->service.excused, sim->options.clients / PACED_SLOTS);
 	/* Distance is no fault. */

@@ -39,7 +39,7 @@ minbft_repair_status(struct minbft *r, struct outbox *out)
 	struct status_body b = {
 	    .stable = r->stable.seq, .executed = r->executed, .wall_us = r->me.wall_us};
 	replica_set hears = 0;
-	bool votes = !r->silent && !r->hangs && !minbft_order_abstains(r);
+	bool votes = !r->silent && !r->hangs && !r->heartbeat.fetches && !minbft_order_abstains(r);
 	for (uint32_t i = 0; i < n && votes; i++) {
 		if (minbft_is_recent(r, r->peers[i].heard_ns))
 			hears |= replica_bit(i);
@@ -157,8 +157,9 @@ minbft_repair_tick(struct minbft *r, struct outbox *out)
 	r->tick_mark = mark;
 	r->tick_at_ns = tick_next_ns(r, moved);
 	r->tick++;
-	heartbeat_tick(&r->heartbeat,
-	    &(struct heartbeat_status){.recovering = r->silent, .progressed = moved}, out);
+	const struct heartbeat_status status = {
+	    .recovering = r->silent, .progressed = moved, .moving = r->checkpoints.moving};
+	heartbeat_tick(&r->heartbeat, &status, out);
 	/* Behind a full journal it takes no requests. */
 	bool late = r->heartbeat.writing_ns != 0 ||
 		    requests_waited_ns(&r->requests) > r->me.config.view_timeout_ns;

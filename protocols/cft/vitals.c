@@ -117,7 +117,7 @@ vitals_disk_is_slow(const struct vitals *v)
 }
 
 uint64_t
-vitals_latency_ns(const struct vitals *v)
+vitals_latency_without_ns(const struct vitals *v, replica_set excluded)
 {
 	const struct member *me = v->me;
 	uint64_t speeds[BFT_REPLICAS_MAX] = {0}; /* complements of latencies */
@@ -127,7 +127,8 @@ vitals_latency_ns(const struct vitals *v)
 		uint64_t mute_ns = MUTE_WRITES * peer->disk_ns;
 		/* The last probe of a burst has hardly waited. */
 		uint64_t trip_ns = max_u64(peer->round_trip_ns, gaps_ns(&peer->gaps) / GAP_PART);
-		if (!peer->abstains && vitals_alive_ns(v, peer->answered_ns) + mute_ns > me->now_ns)
+		bool alive = vitals_alive_ns(v, peer->answered_ns) + mute_ns > me->now_ns;
+		if (alive && !peer->abstains && !set_has(excluded, i))
 			speeds[i] = ~(trip_ns + peer->disk_ns);
 	}
 	speeds[me->config.self] = UINT64_MAX;

@@ -465,20 +465,6 @@ view_gather(struct vr *r, struct outbox *out)
 	take_begin(r, &best, out);
 }
 
-/* How long the slowest live replica that is no suspect may take to report its log. */
-static uint64_t
-report_ns(const struct vr *r)
-{
-	uint64_t longest_ns = r->me.config.round_trip_ns;
-	for (replica_set left = member_others(&r->me) & ~r->suspects; left != 0; left &= left - 1) {
-		const struct vitals_peer *p = &r->vitals.peers[set_first(left)];
-		if (vitals_alive_ns(&r->vitals, p->answered_ns) > r->me.now_ns)
-			longest_ns =
-			    max_u64(longest_ns, p->round_trip_ns + gaps_ns(&p->gaps) + p->disk_ns);
-	}
-	return longest_ns;
-}
-
 /*
  * A replica whose short messages arrive, but not its entries, could have its log chosen in every
  * view. So a primary first tries to form a majority without it.
@@ -490,8 +476,11 @@ is_passed_over(const struct vr *r, const struct message *m)
 	memcpy(&summary, m->body, sizeof(summary));
 	bool held = r->hooks.choose == NULL && summary.log_view == vr_log_view(r) &&
 		    m->header->seq <= r->log.last;
-	return set_has(r->suspects, m->header->sender) && !held &&
-	       r->me.now_ns - r->change_ns < r->me.config.view_timeout_ns / 2 + report_ns(r);
+	if (!set_has(r->suspects, m->header->sender) || held)
+		return false;
+	uint64_t others_ns = vitals_latency_without_ns(&r->vitals, r->suspects);
+	return r->me.now_ns - r->change_ns <
+	       r->me.config.view_timeout_ns / 2 + max_u64(r->me.config.round_trip_ns, others_ns);
 }
 
 void

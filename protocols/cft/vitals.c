@@ -123,8 +123,11 @@ vitals_latency_without_ns(const struct vitals *v, replica_set excluded)
 	uint64_t speeds[BFT_REPLICAS_MAX] = {0}; /* complements of latencies */
 	for (uint32_t i = 0; i < me->config.replicas_count; i++) {
 		const struct vitals_peer *peer = &v->peers[i];
-		/* A peer cannot answer while all its envelopes wait for its disk. */
-		uint64_t mute_ns = MUTE_WRITES * peer->disk_ns;
+		/*
+		 * A peer cannot answer while all its envelopes wait for its disk. But one that may
+		 * be dead is not preferred to one that is excluded.
+		 */
+		uint64_t mute_ns = excluded == 0 ? MUTE_WRITES * peer->disk_ns : 0;
 		/* The last probe of a burst has hardly waited. */
 		uint64_t trip_ns = max_u64(peer->round_trip_ns, gaps_ns(&peer->gaps) / GAP_PART);
 		bool alive = vitals_alive_ns(v, peer->answered_ns) + mute_ns > me->now_ns;

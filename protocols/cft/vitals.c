@@ -116,27 +116,48 @@ vitals_disk_is_slow(const struct vitals *v)
 	return v->disk_ns > v->me->config.view_timeout_ns / SLOW_PART;
 }
 
-uint64_t
-vitals_latency_without_ns(const struct vitals *v, replica_set excluded)
+/* The complement of the time in which these peers complete a durable majority; 0: too few. */
+static uint64_t
+majority_speed(const struct vitals *v, replica_set peers)
 {
 	const struct member *me = v->me;
 	uint64_t speeds[BFT_REPLICAS_MAX] = {0}; /* complements of latencies */
-	for (uint32_t i = 0; i < me->config.replicas_count; i++) {
-		const struct vitals_peer *peer = &v->peers[i];
-		/*
-		 * A peer cannot answer while all its envelopes wait for its disk. But one that may
-		 * be dead is not preferred to one that is excluded.
-		 */
-		uint64_t mute_ns = excluded == 0 ? MUTE_WRITES * peer->disk_ns : 0;
+	for (; peers != 0; peers &= peers - 1) {
+		const struct vitals_peer *peer = &v->peers[set_first(peers)];
 		/* The last probe of a burst has hardly waited. */
 		uint64_t trip_ns = max_u64(peer->round_trip_ns, gaps_ns(&peer->gaps) / GAP_PART);
-		bool alive = vitals_alive_ns(v, peer->answered_ns) + mute_ns > me->now_ns;
-		if (alive && !peer->abstains && !set_has(excluded, i))
-			speeds[i] = ~(trip_ns + peer->disk_ns);
+		speeds[set_first(peers)] = ~(trip_ns + peer->disk_ns);
 	}
 	speeds[me->config.self] = UINT64_MAX;
-	uint64_t speed = progress_reached(me, speeds, me->quorum, 0);
+	return progress_reached(me, speeds, me->quorum, 0);
+}
+
+uint64_t
+vitals_latency_ns(const struct vitals *v)
+{
+	replica_set voters = 0;
+	for (uint32_t i = 0; i < v->me->config.replicas_count; i++) {
+		const struct vitals_peer *peer = &v->peers[i];
+		/* A peer cannot answer while all its envelopes wait for its disk. */
+		uint64_t mute_ns = MUTE_WRITES * peer->disk_ns;
+		if (!peer->abstains &&
+		    vitals_alive_ns(v, peer->answered_ns) + mute_ns > v->me->now_ns)
+			voters |= replica_bit(i);
+	}
+	uint64_t speed = majority_speed(v, voters);
 	return speed == 0 ? 0 : ~speed + v->disk_ns;
+}
+
+uint64_t
+vitals_others_ns(const struct vitals *v, replica_set excluded)
+{
+	replica_set fit = 0;
+	for (uint32_t i = 0; i < v->me->config.replicas_count; i++) {
+		if (vitals_alive_ns(v, v->peers[i].fit_ns) > v->me->now_ns)
+			fit |= replica_bit(i);
+	}
+	uint64_t speed = majority_speed(v, fit & ~excluded);
+	return speed == 0 ? 0 : ~speed;
 }
 
 /* Of the links from these peers that still deliver in bursts. */

@@ -92,19 +92,12 @@ uint64_t vitals_alive_ns(const struct vitals *v, uint64_t heard_ns);
 bool vitals_disk_is_slow(const struct vitals *v);
 /* Is a write long overdue? It needs vitals_disk_watch(). */
 bool vitals_disk_hangs(const struct vitals *v);
-/*
- * How long a write here and a durable answer of a majority take, if the `excluded` peers are of no
- * use. 0: no such majority answers probes.
- */
-uint64_t vitals_latency_without_ns(const struct vitals *v, replica_set excluded);
+/* How long a write here and a durable answer of a majority take; 0: no majority answers probes. */
+uint64_t vitals_latency_ns(const struct vitals *v);
+/* How long a majority's answer takes if only fit peers count, and none of `excluded`; or 0. */
+uint64_t vitals_others_ns(const struct vitals *v, replica_set excluded);
 /* Has `replica` long ignored probes that a majority answers? Only time after `since_ns` counts. */
 bool vitals_is_deaf(const struct vitals *v, uint32_t replica, uint64_t since_ns);
-
-static inline uint64_t
-vitals_latency_ns(const struct vitals *v)
-{
-	return vitals_latency_without_ns(v, 0);
-}
 
 /* When the clocks need vitals_ask(). */
 static inline uint64_t

@@ -214,7 +214,7 @@ raft_election_tick(struct raft *r, struct outbox *out)
 	uint64_t latency_ns = max_u64(vitals_latency_ns(&r->vitals), r->vitals.disk_ns);
 	/* A deposed leader may answer probes quickly, but only the others can elect its successor.
 	 */
-	uint64_t voters_ns = vitals_latency_without_ns(&r->vitals, raft_deposed(r, TIME_NEVER));
+	uint64_t voters_ns = vitals_others_ns(&r->vitals, raft_deposed(r, TIME_NEVER));
 	uint64_t most_ns =
 	    r->me.config.view_timeout_ns + LATENCIES_PER_TIMEOUT * max_u64(latency_ns, voters_ns);
 	r->timeout_ns = min_u64(backoff_timeout_ns(&r->backoff, &r->me), most_ns);

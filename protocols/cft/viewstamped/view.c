@@ -478,7 +478,8 @@ is_passed_over(const struct vr *r, const struct message *m)
 		    m->header->seq <= r->log.last;
 	if (!set_has(r->suspects, m->header->sender) || held)
 		return false;
-	uint64_t others_ns = vitals_latency_without_ns(&r->vitals, r->suspects);
+	uint64_t others_ns = min_u64(
+	    vitals_others_ns(&r->vitals, r->suspects), backoff_timeout_ns(&r->backoff, &r->me) / 2);
 	return r->me.now_ns - r->change_ns <
 	       r->me.config.view_timeout_ns / 2 + max_u64(r->me.config.round_trip_ns, others_ns);
 }

@@ -146,7 +146,7 @@ struct fault {
 	replica_set from; /* masks of nodes */
 	replica_set to;
 	uint64_t amount;
-	uint8_t type;  /* a lie about messages of this type only; 0: of all */
+	uint8_t type;  /* a lie, or FAULT_SLOW, strikes messages of this type only; 0: all */
 	uint8_t step;  /* 0: it begins at its time */
 	uint8_t until; /* it ends with the beginning of this step, if not before; 0: it does not */
 	uint8_t cue;   /* enum fault_cue, of the step: the same in all its faults, as is: */

@@ -168,6 +168,21 @@ survivors_hinder(struct drawer *d)
 	add(d, (struct fault){.kind = FAULT_FULL_LOAD, .amount = 1});
 }
 
+/* A replica falls behind, and under load its transfers take too long to bring it up to date. */
+static void
+laggard_hinder(struct drawer *d, replica_set laggard)
+{
+	step_now(d, 2);
+	link_add(d, FAULT_PARTITION, laggard, d->all, 0);
+	wait_for(d, CUE_LOADED);
+	step_now(d, STEPS_COUNT);
+	add(d, (struct fault){.kind = FAULT_SLOW,
+		   .type = MESSAGE_BLOCKS,
+		   .from = d->replicas,
+		   .to = laggard,
+		   .amount = (1 + below(d, 20)) * d->timeout_ns});
+}
+
 void
 search_fairness_ending(struct drawer *d, bool liars_go_on)
 {
@@ -180,6 +195,8 @@ search_fairness_ending(struct drawer *d, bool liars_go_on)
 	for (uint32_t i = 0; crashes && i < d->model->faults; i++)
 		dead |= one_of(d, d->replicas & ~replica);
 	search_earlier_faults_end(d);
+	if (!degrades && chance(d, 12))
+		laggard_hinder(d, one_of(d, d->replicas & ~d->liars & ~replica));
 	if (liars_go_on && d->liars != 0 && !d->model->rotates && chance(d, 70))
 		link_add(d, FAULT_LEADER, d->liars, d->liars | twins_of(d), 0);
 	/* A client that has missed replies must be able to ask for them again. */

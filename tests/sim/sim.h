@@ -372,6 +372,8 @@ struct sim_service {
 	uint64_t excused;   /* view timeouts that a documented limit of the mode adds */
 	uint64_t broken_view; /* the view that was under way at the horizon */
 	uint64_t broken_ns;   /* how long it has lasted since, while a liar was a backup */
+	uint64_t views_sum;   /* of the instances at the horizon, */
+	bool split;	      /* and whether a correct replica had left one of those views */
 	replica_set impaired; /* nodes that are up but may be unable to lead, mask */
 };
 

@@ -144,12 +144,12 @@ static bool
 concerns(const struct sim *sim, const struct fault *f, const struct sim_passage *passage)
 {
 	const struct message_header *header = (const void *)passage->packet->data;
+	if ((f->kind == FAULT_UNHEARD || f->kind == FAULT_SLOW) && f->type != 0)
+		return header->type == f->type;
 	if (f->kind <= FAULT_CLOG || f->kind == FAULT_BURSTS || f->kind == FAULT_BACKLOG)
 		return true;
 	if (f->kind == FAULT_BLACK_HOLE)
 		return passage->packet->size > f->amount;
-	if (f->kind == FAULT_UNHEARD && f->type != 0)
-		return header->type == f->type;
 	if (f->kind == FAULT_SLOW_BATCHES)
 		return header->type == MESSAGE_SEGMENT ||
 		       carries_request(

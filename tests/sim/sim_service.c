@@ -67,6 +67,48 @@ timeouts_max(const struct sim *sim)
 	return sim_service_timeouts(faulty) + LIAR_TIMEOUTS * liars + broken + sim->service.excused;
 }
 
+/* Sums each instance's lowest view in the core. `split`: in some instance, a replica has left it.
+ */
+static uint64_t
+lowest_views_sum(const struct sim *sim, bool *split)
+{
+	uint64_t sum = 0;
+	for (uint32_t i = 0; i < sim->options.instances; i++) {
+		uint64_t lowest = UINT64_MAX;
+		uint64_t highest = 0;
+		for (replica_set left = sim->core; left != 0; left &= left - 1) {
+			const struct sim_node *node = &sim->nodes[set_first(left)];
+			if (node->replica == NULL)
+				continue;
+			uint64_t view = node->machine->view(node_machine(node, i));
+			lowest = min_u64(lowest, view);
+			highest = max_u64(highest, view);
+		}
+		sum += lowest;
+		*split |= highest > lowest;
+	}
+	return sum;
+}
+
+/* broken_view_follow() sees only the instance with the highest view. */
+static void
+broken_instance_follow(struct sim *sim)
+{
+	struct sim_service *s = &sim->service;
+	replica_set liars = sim->liars & set_below(sim->replicas_count);
+	if (!sim->config->search || sim->options.instances == 1 || liars == 0 ||
+	    sim->config->protocol.known->rotates)
+		return;
+	bool split = false;
+	uint64_t sum = lowest_views_sum(sim, &split);
+	if (sim->now_ns <= sim->around.horizon_ns) {
+		s->views_sum = sum;
+		s->split = split;
+	} else if (s->split && sum == s->views_sum && sim->nodes[set_first(liars)].up) {
+		s->broken_ns = sim->now_ns - sim->around.horizon_ns;
+	}
+}
+
 /*
  * A correct replica may have left the view that is under way at the horizon. The others cannot tell
  * that from a liar who has left while a correct voter is slow, so they must wait out the timeout.
@@ -134,6 +176,7 @@ sim_service_follow(struct sim *sim)
 	struct sim_service *s = &sim->service;
 	uint64_t timeout_ns = sim->options.view_timeout_ns;
 	broken_view_follow(sim);
+	broken_instance_follow(sim);
 	if (sim->now_ns > sim->around.horizon_ns && sim->now_ns - s->looked_ns >= timeout_ns / 4)
 		each_client_judge(sim);
 	if (sim->now_ns <= sim->around.horizon_ns || sim_answers_count(sim) != s->answered ||

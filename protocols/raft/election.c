@@ -212,9 +212,13 @@ raft_election_tick(struct raft *r, struct outbox *out)
 {
 	/* No latency is known while this replica's probes wait for its own disk. */
 	uint64_t latency_ns = max_u64(vitals_latency_ns(&r->vitals), r->vitals.disk_ns);
-	/* A deposed leader may answer probes quickly, but only the others can elect its successor.
+	/*
+	 * A deposed leader may answer probes quickly, and win each election before the others can.
+	 * But it may have recovered, so waiting for them is the last resort.
 	 */
-	uint64_t voters_ns = vitals_others_ns(&r->vitals, raft_deposed(r, TIME_NEVER));
+	bool last_resort = r->backoff.doublings == BACKOFF_DOUBLINGS_MAX;
+	uint64_t voters_ns =
+	    last_resort ? vitals_others_ns(&r->vitals, raft_deposed(r, TIME_NEVER)) : 0;
 	uint64_t most_ns =
 	    r->me.config.view_timeout_ns + LATENCIES_PER_TIMEOUT * max_u64(latency_ns, voters_ns);
 	r->timeout_ns = min_u64(backoff_timeout_ns(&r->backoff, &r->me), most_ns);

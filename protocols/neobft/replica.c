@@ -107,8 +107,10 @@ status_say(const struct neobft *r, bool early, struct outbox *out)
 {
 	/* Input may be waiting for the disk, which does not make this replica deaf. */
 	uint64_t read_ns = early ? r->lag.busy_ns : r->me.now_ns;
+	/* A leader that fetches a state begins no view. In other views it may be needed. */
+	bool unfit = !r->active && r->fetching.seq != 0 && neobft_leader(r) == r->me.config.self;
 	replica_set hears = 0;
-	for (uint32_t i = 0; i < r->me.config.replicas_count && !r->silent; i++) {
+	for (uint32_t i = 0; i < r->me.config.replicas_count && !r->silent && !unfit; i++) {
 		uint64_t gap_ns = gaps_ns(&r->peers[i].gaps);
 		if (read_ns <= r->peers[i].heard_ns + gap_ns + 2 * r->me.config.view_timeout_ns)
 			hears |= replica_bit(i);

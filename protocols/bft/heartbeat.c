@@ -8,12 +8,13 @@
 
 enum {
 	FLAG_ASKS = 1 << 0,
-	FLAG_UNABLE = 1 << 1, /* the sender recovers, fetches a state, or hears no quorum */
+	FLAG_UNABLE = 1 << 1, /* the sender recovers, or hears no quorum */
 	FLAG_SLOW = 1 << 2,
 	FLAG_RESIGNS = 1 << 3, /* the digest is a struct resignation_note */
 	FLAG_WAITS = 1 << 4,   /* it hears no quorum, but the others' slow disks may explain that */
 	FLAG_RECOVERS = 1 << 5, /* with FLAG_UNABLE */
 	FLAG_DEAF = 1 << 6,	/* even its lenient detector finds no quorum */
+	FLAG_FETCHES = 1 << 7,	/* it cannot lead, but a quorum may have to wait for it */
 	NUMBER_SHIFT = 8,
 	BEATS_PER_TIMEOUT = 4,
 	SILENCE_TIMEOUTS = 2, /* view timeouts after which a replica counts as dead */
@@ -58,7 +59,7 @@ beat(struct heartbeat *h, uint64_t flags, struct outbox *out)
 	struct word word = {
 	    .type = h->type,
 	    .view = flags | (heartbeat_disk_is_slow(h) ? FLAG_SLOW : 0) |
-		    (h->fetches ? FLAG_UNABLE | FLAG_RECOVERS : 0) |
+		    (h->fetches ? FLAG_FETCHES : 0) |
 		    question_number(me, &h->number) << NUMBER_SHIFT,
 	    .seq = h->disk_ns[me->config.self],
 	};
@@ -226,6 +227,7 @@ heartbeat_on_message(
 	h->disk_ns[header->sender] = header->seq;
 	h->timely = sender_is_unable(h, header) ? h->timely & ~bit : h->timely | bit;
 	h->slow = (header->view & FLAG_SLOW) != 0 ? h->slow | bit : h->slow & ~bit;
+	h->fetching = (header->view & FLAG_FETCHES) != 0 ? h->fetching | bit : h->fetching & ~bit;
 	h->recovering =
 	    (header->view & FLAG_RECOVERS) != 0 ? h->recovering | bit : h->recovering & ~bit;
 	alive_update(h);
@@ -320,7 +322,7 @@ heartbeat_disks_may_hide_quorum(const struct heartbeat *h, uint16_t leader, repl
 		if (is_deaf(h, set_first(rest)))
 			willing &= ~(rest & -rest);
 	}
-	return slow != 0 && set_has(present & willing, leader) &&
+	return slow != 0 && set_has(present & willing & ~h->fetching, leader) &&
 	       quorum_count((present | slow) & willing) >= h->me->quorum;
 }
 

@@ -31,6 +31,7 @@ struct heartbeat {
 	bool fetches;	      /* at the last tick, a state had been on its way for a view timeout */
 	uint64_t settled_ns;  /* the last tick at which none was */
 	uint32_t slow_count;  /* consecutive samples in which the own disk was the slow one */
+	replica_set fetching; /* mask: others whose last heartbeat said that they do */
 	replica_set heard;    /* mask: other replicas that were recently heard */
 	replica_set timely;   /* mask: replicas that were recently heard, and can take part */
 	replica_set trusted;  /* mask: the same for the lenient detector */
@@ -123,7 +124,7 @@ heartbeat_own_is_lost(const struct heartbeat *h, uint64_t sent_ns)
 static inline bool
 heartbeat_view_is_viable(const struct heartbeat *h, replica_set leaders, replica_set left)
 {
-	return (leaders & ~(h->alive & ~left)) == 0 &&
+	return (leaders & ~(h->alive & ~h->fetching & ~left)) == 0 &&
 	       quorum_count((h->alive | h->late) & ~left) >= h->me->quorum;
 }
 

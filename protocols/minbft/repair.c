@@ -39,7 +39,9 @@ minbft_repair_status(struct minbft *r, struct outbox *out)
 	struct status_body b = {
 	    .stable = r->stable.seq, .executed = r->executed, .wall_us = r->me.wall_us};
 	replica_set hears = 0;
-	bool votes = !r->silent && !r->hangs && !r->heartbeat.fetches && !minbft_order_abstains(r);
+	/* A primary that fetches a state is of no use. Other views may have to wait for it. */
+	bool unfit = r->heartbeat.fetches && minbft_primary(r, r->said.change) == r->me.config.self;
+	bool votes = !r->silent && !r->hangs && !unfit && !minbft_order_abstains(r);
 	for (uint32_t i = 0; i < n && votes; i++) {
 		if (minbft_is_recent(r, r->peers[i].heard_ns))
 			hears |= replica_bit(i);

@@ -326,13 +326,7 @@ minbft_is_outrun(const struct minbft *r)
 }
 
 /* A view change needs every correct replica, so a censor must not keep one busy with transfers. */
-static inline bool
-minbft_is_starved(const struct minbft *r)
-{
-	bool begun = minbft_active(r) || r->said.change <= r->stable.covered->view;
-	return begun && r->outlasted >= 2 && r->requests.pool.count > 0 &&
-	       r->oldest_ns == r->me.now_ns - requests_waited_ns(&r->requests);
-}
+bool minbft_is_starved(const struct minbft *r);
 
 static inline bool
 minbft_leads(const struct minbft *r)

@@ -146,6 +146,18 @@ is_resigned(const struct minbft *r)
 	return resignation_ends(&r->heartbeat.resignation, &r->me, r->said.change);
 }
 
+bool
+minbft_is_starved(const struct minbft *r)
+{
+	bool begun = minbft_active(r) || r->said.change <= r->stable.covered->view;
+	/* Under load, a single transfer may never end. */
+	uint64_t most_ns = r->me.config.view_timeout_ns << BACKOFF_DOUBLINGS_MAX;
+	if (begun && r->checkpoints.fetching != 0 && requests_waited_ns(&r->requests) > most_ns)
+		return true;
+	return begun && r->outlasted >= 2 && r->requests.pool.count > 0 &&
+	       r->oldest_ns == r->me.now_ns - requests_waited_ns(&r->requests);
+}
+
 /* A replica that never reaches the stable checkpoint learns the view only from its proof. */
 static uint64_t
 view_next(const struct minbft *r)

@@ -132,7 +132,22 @@ commit_learned_between_views(void)
 	CU_ASSERT(rig.nodes[0].written == 1 && replica(0)->me.view == 1);
 }
 
+/* Else a liar that keeps it fetching would have the view of every correct primary cut short. */
+static void
+fetcher_completes_a_quorum(void)
+{
+	rig_open(1, false);
+	rig.cut_off = replica_bit(VICTIM);
+	replica(2)->checkpoints.moving = true;
+	outage_end();
+	rig_wait(2 * TIMEOUT_TICKS);
+	bool viable = heartbeat_view_is_viable(&replica(1)->heartbeat, replica_bit(0), 0);
+	CU_ASSERT(viable);
+	CU_ASSERT(!heartbeat_view_is_viable(&replica(1)->heartbeat, replica_bit(2), 0));
+}
+
 static const struct unit_story stories[] = {
+    {"pbft_fetcher_completes_a_quorum", fetcher_completes_a_quorum},
     {"pbft_commit_learned_between_views", commit_learned_between_views},
     {"pbft_instances_find_the_dead_in_turn", instances_find_the_dead_in_turn},
     {"pbft_new_view_lost", new_view_lost},

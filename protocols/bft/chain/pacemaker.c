@@ -228,7 +228,7 @@ is_unable(const struct chain *r, uint16_t replica)
 	const struct heartbeat *h = &r->heartbeat;
 	bool beats =
 	    r->backoff.doublings > (set_has(h->heard, replica) ? 0 : HEARTBEAT_BACKOFF_FREE);
-	return beats && !set_has(h->alive | h->late, replica) &&
+	return beats && !set_has((h->alive | h->late) & ~h->fetching, replica) &&
 	       quorum_count(h->alive) >= r->me.quorum;
 }
 

@@ -320,7 +320,11 @@ on_vote(struct client *c, uint32_t index, const struct event *event, struct outb
 		return;
 	}
 	const struct tally *t = tally_of_quorum(c, index);
-	if (t == NULL || s->state != SLOW_NONE)
+	if (t == NULL || s->state == SLOW_COMMITTED)
+		return;
+	/* A view that q replicas have left brings no certificate any more. */
+	bool superseded = t->rank >> 1 > s->head.view;
+	if (s->state != SLOW_NONE && !superseded)
 		return;
 	if (!slow_begin(c, index, t, m)) {
 		bft_client_want_body(c, index, event->now_ns, out);

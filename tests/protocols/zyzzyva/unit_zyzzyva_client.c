@@ -592,14 +592,6 @@ another_view_meanwhile(void)
 	said.history = 'n';
 	for (uint16_t from = 1; from < 4; from++)
 		responds(from, "result");
-	/* It still waits for the former: only then it looks at what is there now. */
-	for (uint32_t i = 0; i < SLOW_REPEATS_MAX; i++) {
-		wait_for_send();
-		expect_to_all(ZYZZYVA_ASK, PROOF_VECTOR);
-	}
-	wait_for_send();
-	expect_to_all(MESSAGE_REQUEST, PROOF_VECTOR);
-	responds(1, "result");
 	expect_ask(true);
 	for (uint16_t from = 1; from < 4; from++)
 		states(from);

@@ -670,7 +670,7 @@ who_must_sign(void)
 	client_close();
 }
 
-/* The message that happens to complete the slow path has no say in the result. */
+/* A replica that says so during the slow path has no say in the result. */
 static void
 one_says_lost(void)
 {
@@ -684,12 +684,10 @@ one_says_lost(void)
 	said.history = 'n';
 	for (uint16_t from = 0; from < 3; from++) {
 		responds(from, "result");
+		say(3, MESSAGE_REPLY_LOST, 0, NULL, 0);
+		expect_nothing();
 		commits(from);
 	}
-	for (uint32_t i = 0; i <= SLOW_REPEATS_MAX; i++)
-		wait_for_send();
-	expect_to_all(MESSAGE_REQUEST, PROOF_VECTOR);
-	say(3, MESSAGE_REPLY_LOST, 0, NULL, 0);
 	expect_result("result");
 	client_close();
 }

@@ -90,8 +90,12 @@ enum fault_kind {
 	FAULT_CHASE,	    /* liars put an old message behind each of `to` */
 	FAULT_REPLAY_FLOOD, /* likewise, and many before it */
 	FAULT_REFLECT,	    /* liars give each of `to` what it said in its former life */
-	FAULT_BLACK_HOLE,   /* frames of over `amount` bytes are lost, as beyond a path's MTU */
-	FAULT_BACKLOG,	    /* a queue grows, until it delays messages by `amount` ns */
+	/*
+	 * Frames of over `amount` bytes are lost, as beyond a path's MTU. If `type` is that of a
+	 * request, the long ones are those with a request of the client nodes in the mask `amount`.
+	 */
+	FAULT_BLACK_HOLE,
+	FAULT_BACKLOG, /* a queue grows, until it delays messages by `amount` ns */
 	/* One message: the amount-th of the link from `from` to `to`. */
 	FAULT_MESSAGE_LOST,
 	FAULT_MESSAGE_DUPLICATED,

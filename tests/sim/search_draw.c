@@ -24,7 +24,7 @@ enum {
 	LEAST_CLUSTERS = 8,
 	LEAPS_SIEGE = 500,
 	OBSTRUCTION_ODDS = 24, /* one in so many endings in which liars go on */
-	FAIRNESS_ODDS = 12,    /* of all endings */
+	FAIRNESS_ODDS = 12,    /* of all endings; twice as many if liars go on */
 	ABSENCE_ODDS = 16,
 	INTERVAL_LONG = 64,
 	CROWD_PER_SLOT = 32,
@@ -835,8 +835,9 @@ search_ending_draw(uint64_t seed, enum search_liars liars)
 		search_puppets_move(d);
 	if (adversary.has_puppets && random_mix(seed) % ABSENCE_ODDS == 0)
 		search_absence_move(d);
+	uint64_t odds = liars == SEARCH_LIARS_GO_ON ? FAIRNESS_ODDS / 2 : FAIRNESS_ODDS;
 	if (!adversary.has_puppets && d->model->faults > 0 && d->sim->config->twins_rounds == 0 &&
-	    random_mix(~seed) % FAIRNESS_ODDS == 0) {
+	    random_mix(~seed) % odds == 0) {
 		search_fairness_ending(d, liars == SEARCH_LIARS_GO_ON);
 		ending = ENDING_PLAIN;
 	} else if (liars == SEARCH_LIARS_GO_ON && !adversary.has_puppets && d->liars != 0 &&

@@ -151,18 +151,28 @@ solitude_add(struct drawer *d, replica_set client, replica_set replica, replica_
 		lasting_add(d, (struct fault){.kind = FAULT_CRASH, .from = dead});
 }
 
-/* The leader loses its long frames, and its short ones outrun those of the healthy replicas. */
+/*
+ * The leader loses its long frames, and its short ones outrun those of the healthy replicas. If
+ * only one client's requests are long, it keeps serving the others.
+ */
 static void
-survivors_hinder(struct drawer *d)
+survivors_hinder(struct drawer *d, replica_set client)
 {
-	uint64_t amount = PICK(&d->random, 2, 5, 7, 12, 24) * d->timeout_ns / 8;
+	uint64_t amount = PICK(&d->random, 0, 2, 5, 7, 12, 24) * d->timeout_ns / 8;
 	enum fault_kind kind = PICK(&d->random, FAULT_SLOW, FAULT_SLOW, FAULT_BURSTS);
-	lasting_add(d, (struct fault){.kind = FAULT_BLACK_HOLE,
-			   .from = ROLE_LEADER,
-			   .to = d->all,
-			   .amount = 2 * sizeof(struct message_header) + below(d, 192)});
+	struct fault hole = {.kind = FAULT_BLACK_HOLE, .from = ROLE_LEADER, .to = d->all};
+	hole.amount = 2 * sizeof(struct message_header) + below(d, 192);
+	if (chance(d, 60)) {
+		hole.from = d->all;
+		hole.to = ROLE_LEADER;
+		hole.type = MESSAGE_REQUEST;
+		hole.amount = set_lower(client);
+	}
+	lasting_add(d, hole);
 	if (d->model->durable && chance(d, 30))
 		link_add(d, FAULT_SLOW_DISK, ROLE_BACKUPS, 0, amount);
+	else if (chance(d, 30))
+		link_add(d, kind, one_of(d, d->replicas), d->all, amount);
 	else
 		link_add(d, kind, ROLE_BACKUPS, ROLE_BACKUPS, amount);
 	add(d, (struct fault){.kind = FAULT_FULL_LOAD, .amount = 1});
@@ -170,7 +180,7 @@ survivors_hinder(struct drawer *d)
 
 /* A replica falls behind, and under load its transfers take too long to bring it up to date. */
 static void
-laggard_hinder(struct drawer *d, replica_set laggard)
+laggard_hinder(struct drawer *d, replica_set laggard, uint64_t timeouts)
 {
 	step_now(d, 2);
 	link_add(d, FAULT_PARTITION, laggard, d->all, 0);
@@ -180,7 +190,7 @@ laggard_hinder(struct drawer *d, replica_set laggard)
 		   .type = MESSAGE_BLOCKS,
 		   .from = d->replicas,
 		   .to = laggard,
-		   .amount = (1 + below(d, 20)) * d->timeout_ns});
+		   .amount = timeouts * d->timeout_ns});
 }
 
 void
@@ -189,16 +199,21 @@ search_fairness_ending(struct drawer *d, bool liars_go_on)
 	replica_set replica = one_of(d, d->replicas & ~d->liars);
 	replica_set client = one_of(d, d->clients);
 	replica_set dead = liars_go_on ? 0 : d->liars | twins_of(d);
-	bool alone = chance(d, 35);
-	bool degrades = d->liars == 0 && chance(d, 10);
+	bool lies = liars_go_on && d->liars != 0;
+	/* No view change can do without the laggard, so its transfer may shield a censor. */
+	bool shields = lies && chance(d, 30);
+	bool alone = !shields && chance(d, 35);
+	bool degrades = d->liars == 0 && chance(d, 20);
 	bool crashes = d->liars == 0 && !degrades && chance(d, alone ? 70 : 30);
 	for (uint32_t i = 0; crashes && i < d->model->faults; i++)
 		dead |= one_of(d, d->replicas & ~replica);
 	search_earlier_faults_end(d);
-	if (!degrades && chance(d, 12))
-		laggard_hinder(d, one_of(d, d->replicas & ~d->liars & ~replica));
-	if (liars_go_on && d->liars != 0 && !d->model->rotates && chance(d, 70))
+	if (lies && !d->model->rotates && (shields || chance(d, 70)))
 		link_add(d, FAULT_LEADER, d->liars, d->liars | twins_of(d), 0);
+	/* Beside a degraded leader, the transfer has to fit the longest view. */
+	uint64_t late = degrades ? 1 + below(d, 2) : PICK(&d->random, 1, 2, 4, 8, 14, 20, 40);
+	if (shields || chance(d, degrades ? 25 : 12))
+		laggard_hinder(d, one_of(d, d->replicas & ~d->liars & ~replica), late);
 	/* A client that has missed replies must be able to ask for them again. */
 	step_now(d, STEPS_COUNT);
 	if (dead != 0 && !alone)
@@ -209,10 +224,12 @@ search_fairness_ending(struct drawer *d, bool liars_go_on)
 	add(d, (struct fault){.kind = FAULT_FULL_LOAD, .amount = 1});
 	step_now(d, STEPS_COUNT);
 	if (degrades) {
-		survivors_hinder(d);
+		survivors_hinder(d, client);
 		return;
 	}
-	if (liars_go_on && d->liars != 0)
+	if (shields && chance(d, 70))
+		link_add(d, FAULT_CENSOR, d->liars, client, 1000);
+	else if (lies)
 		liars_draw(d, client);
 	if (d->clients_lie && !alone && chance(d, 70))
 		link_add(d, FAULT_PARTIAL_VECTOR, replica_bit(set_last(d->clients)),

@@ -421,9 +421,13 @@ search_degradation_ending(struct drawer *d)
 		lasting_add(d,
 		    (struct fault){.kind = f.kind, .from = f.to, .to = f.from, .amount = f.amount});
 	}
-	/* The other sequencers may lose long frames, too, but none that a request needs. */
+	/*
+	 * The other sequencers may lose long frames, too, but none that a request needs. In an
+	 * overload, a crash-tolerant leader returns many requests in one frame.
+	 */
+	bool bundles = !d->model->byzantine && d->sim->options.clients > 4;
 	if (peers == d->sequencers && d->sim->config->value_size_max <= SHORT_BODY_SIZE_MAX &&
-	    d->sim->config->workload == SIM_MIX && chance(d, 40)) {
+	    d->sim->config->workload == SIM_MIX && !bundles && chance(d, 40)) {
 		lasting_add(d, (struct fault){.kind = FAULT_BLACK_HOLE,
 				   .from = d->all,
 				   .to = peers & ~node,

@@ -202,8 +202,13 @@ sequencers_draw(struct sim *sim)
 {
 	static const uint32_t batches[] = {1, 1, 1, 2, 3, 8, 8, 64};
 	struct options *o = &sim->options;
+	/* Of n + 1 sequencers, NeoBFT treats one as a spare. */
+	bool spare = sim->config->search && sim->config->twins_rounds == 0 &&
+		     o->mode->sequencer_keyed && o->replicas < LIMIT_SEQUENCERS &&
+		     random_mix(sim->config->seed) % 8 == 1;
+	uint32_t few = 1 + (uint32_t)(sim_draw(sim, STREAM_SEQUENCERS, 0) % 3);
 	if (o->sequencers > 0 && !options_given(o, OPTION_SEQUENCERS))
-		o->sequencers = 1 + (uint32_t)(sim_draw(sim, STREAM_SEQUENCERS, 0) % 3);
+		o->sequencers = spare ? o->replicas + 1 : few;
 	if (o->mode->stamps_batches && !options_given(o, OPTION_STAMP_BATCH))
 		o->stamp_batch = batches[sim_draw(sim, STREAM_STAMPS, 0) % 8];
 	if (o->mode->sequencer_keyed && !options_given(o, OPTION_SEQUENCER_AUTH) &&

@@ -148,6 +148,8 @@ concerns(const struct sim *sim, const struct fault *f, const struct sim_passage 
 		return header->type == f->type;
 	if (f->kind <= FAULT_CLOG || f->kind == FAULT_BURSTS || f->kind == FAULT_BACKLOG)
 		return true;
+	if (f->kind == FAULT_BLACK_HOLE && f->type == MESSAGE_REQUEST)
+		return carries_request(sim, passage->packet, f->amount);
 	if (f->kind == FAULT_BLACK_HOLE)
 		return passage->packet->size > f->amount;
 	if (f->kind == FAULT_SLOW_BATCHES)

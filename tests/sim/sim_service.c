@@ -67,8 +67,7 @@ timeouts_max(const struct sim *sim)
 	return sim_service_timeouts(faulty) + LIAR_TIMEOUTS * liars + broken + sim->service.excused;
 }
 
-/* Sums each instance's lowest view in the core. `split`: in some instance, a replica has left it.
- */
+/* Sums each instance's lowest view in the core. `split`: a replica has left one of them. */
 static uint64_t
 lowest_views_sum(const struct sim *sim, bool *split)
 {

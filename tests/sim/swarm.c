@@ -359,7 +359,10 @@ cue_await(struct sim *sim, const struct fault *f)
 	if (f->cue != CUE_TIME)
 		(void)advance_to_cue(sim, f->cue, answers, end_ns);
 	elapse(sim, f->lag_ns);
-	sim->steps_max += STEP_EVENTS;
+	/* While the step waits, each twin repeats itself to every replica and twin. */
+	uint64_t twins = (uint64_t)sim->nodes_count - sim->replicas_count - sim->clients_count -
+			 sim->sequencers_count;
+	sim->steps_max += STEP_EVENTS * (1 + twins * sim->options.instances);
 	trace_note(sim, "step %u, on cue %s", f->step, cue_name(f->cue));
 }
 

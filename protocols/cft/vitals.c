@@ -149,14 +149,17 @@ vitals_latency_ns(const struct vitals *v)
 }
 
 uint64_t
-vitals_others_ns(const struct vitals *v, replica_set excluded)
+vitals_others_ns(const struct vitals *v, replica_set excluded, enum vitals_others which)
 {
-	replica_set fit = 0;
+	replica_set others = 0;
 	for (uint32_t i = 0; i < v->me->config.replicas_count; i++) {
-		if (vitals_alive_ns(v, v->peers[i].fit_ns) > v->me->now_ns)
-			fit |= replica_bit(i);
+		const struct vitals_peer *peer = &v->peers[i];
+		uint64_t heard_ns = which == VITALS_FIT ? peer->fit_ns : peer->answered_ns;
+		if (vitals_alive_ns(v, heard_ns) > v->me->now_ns &&
+		    (which == VITALS_FIT || !peer->abstains))
+			others |= replica_bit(i);
 	}
-	uint64_t speed = majority_speed(v, fit & ~excluded);
+	uint64_t speed = majority_speed(v, others & ~excluded);
 	return speed == 0 ? 0 : ~speed;
 }
 

@@ -19,6 +19,11 @@ enum vitals_kind {
 	VITALS_LAG = 64,  /* to oneself, like VITALS_DISK, but it yields no sample */
 };
 
+enum vitals_others {
+	VITALS_FIT,    /* those that could lead */
+	VITALS_VOTERS, /* laggards, too */
+};
+
 /* The body of a probe. */
 struct vitals_probe {
 	struct clocks_answer clock;
@@ -94,8 +99,8 @@ bool vitals_disk_is_slow(const struct vitals *v);
 bool vitals_disk_hangs(const struct vitals *v);
 /* How long a write here and a durable answer of a majority take; 0: no majority answers probes. */
 uint64_t vitals_latency_ns(const struct vitals *v);
-/* How long a majority's answer takes if only fit peers count, and none of `excluded`; or 0. */
-uint64_t vitals_others_ns(const struct vitals *v, replica_set excluded);
+/* How long a majority's answer takes if only such peers count, and none of `excluded`; or 0. */
+uint64_t vitals_others_ns(const struct vitals *v, replica_set excluded, enum vitals_others which);
 /* Has `replica` long ignored probes that a majority answers? Only time after `since_ns` counts. */
 bool vitals_is_deaf(const struct vitals *v, uint32_t replica, uint64_t since_ns);
 

@@ -145,10 +145,11 @@ newest_evict(struct requests *q, uint32_t size, uint64_t since_ns)
 	const struct message_header *h = pool_request(p, at - 1);
 	struct client_state *c = requests_client(q, h->sender);
 	/* Where a sequencer orders, the request may only have been passed on to it. */
-	if (!p->cells[at - 1].ordered || p->cells[at - 1].deferred ||
-	    q->me->config.sequencers_count > 0) {
-		q->refused_ns[c - q->clients] = p->cells[at - 1].arrived_ns;
-	} else if (c->marked_in != q->round || c->marked < h->seq) {
+	bool batched = p->cells[at - 1].ordered && !p->cells[at - 1].deferred &&
+		       q->me->config.sequencers_count == 0;
+	/* It keeps its place even if it is batched, for that batch may be abandoned. */
+	q->refused_ns[c - q->clients] = p->cells[at - 1].arrived_ns;
+	if (batched && (c->marked_in != q->round || c->marked < h->seq)) {
 		c->marked = h->seq;
 		c->marked_in = q->round;
 	}
@@ -307,8 +308,9 @@ requests_take(struct requests *q, const struct message *m, replica_set orderer, 
 		return;
 	/* Read the reply cache before arming a timer for a request that comes again. */
 	if (h->seq == c->executed) {
-		if (!retry_goes_to_all(q, m, out))
-			replies_recall(h->sender, h->seq, out);
+		/* The client may lack the answer of any replica, this one included. */
+		(void)retry_goes_to_all(q, m, out);
+		replies_recall(h->sender, h->seq, out);
 		return;
 	}
 	const struct message_header *pending = requests_pending(q, h->sender);

@@ -16,6 +16,11 @@ struct siblings {
 	uint64_t resumed_ns;  /* when the last stall ended */
 	uint64_t blamed_ns;   /* optional: until then the own primary caused the stall */
 	uint32_t stalls;      /* how many the oldest request has been through */
+	struct siblings_excuse {
+		uint32_t place; /* in the pool, of the oldest request; 0 when a view ends */
+		uint64_t arrived_ns;
+		uint64_t executed; /* when siblings first excused its wait in this view */
+	} excuse;
 };
 
 static inline bool
@@ -33,6 +38,23 @@ static inline uint64_t
 siblings_slot_owed(const struct member *me, uint64_t frontier, uint64_t executed)
 {
 	return min_u64(frontier, executed + me->config.window);
+}
+
+/*
+ * May a stall restart the oldest request's timer? Siblings delay the batches under way. They do not
+ * explain that later ones omit the request.
+ */
+static inline bool
+siblings_excuse(struct siblings *s, const struct requests *q, uint64_t executed)
+{
+	const struct pool *pool = &q->pool;
+	const struct protocol_config *config = &q->me->config;
+	if (pool->first == 0)
+		return true;
+	uint64_t arrived_ns = pool->cells[pool->first - 1].arrived_ns;
+	if (s->excuse.place != pool->first || s->excuse.arrived_ns != arrived_ns)
+		s->excuse = (struct siblings_excuse){pool->first, arrived_ns, executed};
+	return executed <= s->excuse.executed + config->window + config->large_batch_stride;
 }
 
 /*

@@ -72,9 +72,12 @@ leader_vote(struct vr *r, const struct message *m, uint64_t seq, struct outbox *
 		uint64_t number = m->header->seq > f->passed ? m->header->seq : f->highest;
 		f->stream = (struct fastpaxos_stream){f->life, seq - number};
 	}
-	/* A duplicate has taken a slot. Whoever joins later would never vote, and so never collide.
+	/*
+	 * A duplicate has taken a slot, or many numbers were lost. Whoever joins later would never
+	 * vote, and so never collide.
 	 */
-	if (seq > f->stream.base + f->highest)
+	uint64_t usual = f->stream.base + f->highest;
+	if (seq > usual || (m->header->seq == f->highest && usual > seq + r->interval))
 		f->stream.base = seq - f->highest;
 	if (!fastpaxos_fits(r, seq)) {
 		f->stream.base--;

@@ -164,14 +164,20 @@ neobft_view_on_change(struct neobft *r, const struct message_header *h, struct o
 		neobft_view_wish(r, r->me.view + 1, out);
 }
 
+/* Is it of this view change, and of the log that stays? Then the leader need not wait for more. */
+static bool
+stand_is_current(const struct neobft *r, const struct stand *stand)
+{
+	return stand->present && stand->view == r->me.view && stand->leaving.rank == r->start.rank;
+}
+
 /* Does this word count for where the view begins? It is of the log that stays, and no former
    life's: that of one who recovered since had not seen what this replica has voted for. */
 static bool
 stand_counts(const struct neobft *r, const struct stand *stand)
 {
 	bool alive = stand->leaving.seen >= r->voted || !RULE(NEOBFT_FORMER_STANDS);
-	return stand->present && stand->view == r->me.view &&
-	       stand->leaving.rank == r->start.rank && alive;
+	return stand_is_current(r, stand) && alive;
 }
 
 /* ---- VIEW-START --------------------------------------------------------------------------------
@@ -288,7 +294,8 @@ end_extend(const struct neobft *r, uint64_t *end)
 		bool slow = is_linked(r, i) && stand->leaving.rank == r->start.rank;
 		if ((current || slow) && stand->bound <= supplied)
 			*end = max_u64(*end, stand->bound);
-		count += (current && stand->bound <= covered) || is_unlinked(r, i);
+		count +=
+		    (stand_is_current(r, stand) && stand->bound <= covered) || is_unlinked(r, i);
 	}
 	return count == r->me.config.replicas_count || r->start.rank == 0;
 }
@@ -332,7 +339,7 @@ offer_make(struct neobft *r)
 	bool choosing =
 	    neobft_leader_chooses_rank(r) && r->me.now_ns - r->change_ns < neobft_timeout_ns(r) / 2;
 	for (uint32_t i = 0; choosing && i < r->me.config.replicas_count; i++) {
-		if (may_take_part(r, i) && !stand_counts(r, &r->peers[i].stand))
+		if (may_take_part(r, i) && !stand_is_current(r, &r->peers[i].stand))
 			return;
 	}
 	bool waited = r->me.now_ns - r->quorum_ns >= neobft_timeout_ns(r) / GRACE_PART;

@@ -217,11 +217,6 @@ struct pbft {
 	/* Timers. */
 	uint64_t progress_ns; /* when the lowest unexecuted slot became that */
 	struct siblings siblings;
-	struct excuse {
-		uint32_t place; /* in the pool, of the oldest request; 0: none */
-		uint64_t arrived_ns;
-		uint64_t executed; /* when siblings first excused its wait in this view */
-	} excuse;
 	uint64_t full_ns;      /* when q VIEW-CHANGEs for `view` were in; 0: not yet */
 	uint64_t refused;      /* the last batch of this view that was refused: time or MACs */
 	uint64_t missed_ns;    /* when a tick last found a proposal that only others have */

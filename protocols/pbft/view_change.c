@@ -155,20 +155,6 @@ network_is_late(const struct pbft *r)
 		   PBFT_REQUEST_TRIPS * r->watch.measured.network_ns;
 }
 
-/* Siblings delay the batches under way. They do not explain that later ones omit a request. */
-static bool
-excuse_take(struct pbft *r)
-{
-	const struct pool *pool = &r->requests.pool;
-	if (pool->first == 0)
-		return true;
-	uint64_t arrived_ns = pool->cells[pool->first - 1].arrived_ns;
-	if (r->excuse.place != pool->first || r->excuse.arrived_ns != arrived_ns)
-		r->excuse = (struct excuse){pool->first, arrived_ns, r->executed};
-	return r->executed <=
-	       r->excuse.executed + r->me.config.window + r->me.config.large_batch_stride;
-}
-
 void
 view_change_on_timer(struct pbft *r, struct outbox *out)
 {
@@ -183,7 +169,7 @@ view_change_on_timer(struct pbft *r, struct outbox *out)
 	if (patience_ends(r) <= r->me.now_ns &&
 	    ((siblings_are_late(r) && viable) || network_is_late(r))) {
 		/* This instance's primary is not to blame: the wait begins anew. */
-		if (network_is_late(r) || excuse_take(r))
+		if (network_is_late(r) || siblings_excuse(&r->siblings, &r->requests, r->executed))
 			r->requests.head_ns = r->me.now_ns;
 		if (network_is_late(r) || !slot_is_owed(r))
 			r->progress_ns = r->me.now_ns;
@@ -230,7 +216,7 @@ view_change_begin(struct pbft *r, uint64_t view, const char *cause, struct outbo
 	r->new_view_late = false;
 	r->undecidable = false;
 	r->withheld = 0;
-	r->excuse.place = 0;
+	r->siblings.excuse.place = 0;
 	r->reprepare_next = 0;
 	r->figures.view_changes++;
 	changes_advance(&r->changes);

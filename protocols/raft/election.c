@@ -218,7 +218,8 @@ raft_election_tick(struct raft *r, struct outbox *out)
 	 */
 	bool last_resort = r->backoff.doublings == BACKOFF_DOUBLINGS_MAX;
 	uint64_t voters_ns =
-	    last_resort ? vitals_others_ns(&r->vitals, raft_deposed(r, TIME_NEVER)) : 0;
+	    last_resort ? vitals_others_ns(&r->vitals, raft_deposed(r, TIME_NEVER), VITALS_VOTERS)
+			: 0;
 	uint64_t most_ns =
 	    r->me.config.view_timeout_ns + LATENCIES_PER_TIMEOUT * max_u64(latency_ns, voters_ns);
 	r->timeout_ns = min_u64(backoff_timeout_ns(&r->backoff, &r->me), most_ns);
@@ -239,6 +240,8 @@ raft_election_tick(struct raft *r, struct outbox *out)
 		r->following.head_ns = r->requests.head_ns;
 		r->following.head_index = r->log.committed;
 	}
+	if (!r->following.unheard)
+		r->following.trusted_last = r->log.last;
 	/* A deaf leader cannot learn that the disks are fast again, so its check-quorum is late. */
 	r->following.unheard =
 	    r->leader != RAFT_NOBODY && r->role != RAFT_LEADER && leader_is_deaf(r, latency_ns);
@@ -294,7 +297,9 @@ raft_on_vote(struct raft *r, const struct message_header *h, struct outbox *out)
 {
 	const struct raft_ballot *ballot = (const void *)h->digest;
 	enum raft_role role = h->type == RAFT_VOTE ? RAFT_CANDIDATE : RAFT_PRE_CANDIDATE;
-	if (r->role != role || h->seq != r->log.last || ballot->last_term != r->log.last_term)
+	/* A leader that was given up may lengthen the log while each pre-vote is under way. */
+	bool echoes = h->seq == r->log.last || (role == RAFT_PRE_CANDIDATE && r->following.unheard);
+	if (r->role != role || !echoes || ballot->last_term != r->log.last_term)
 		return;
 	r->supporters |= replica_bit(h->sender);
 	if (quorum_count(r->supporters) < r->me.quorum)
@@ -344,7 +349,12 @@ raft_on_pre_vote(struct raft *r, const struct message_header *h, struct outbox *
 	if (h->view < r->me.view && RULE(RAFT_OLD_TERM_UNANSWERED))
 		newer_term_tell(r, h->sender, out);
 	bool deposed = set_has(raft_deposed(r, DEPOSED_TIMEOUTS * r->timeout_ns), h->sender);
-	if (h->view >= r->me.view && !led && !deposed && !r->recovering && may_lead(r, h))
+	/* What a leader appends after it was given up would outdate every request. */
+	const struct raft_ballot *ballot = (const void *)h->digest;
+	bool was_fit = r->following.unheard && ballot->last_term == r->log.last_term &&
+		       h->seq >= r->following.trusted_last;
+	if (h->view >= r->me.view && !led && !deposed && !r->recovering &&
+	    (may_lead(r, h) || was_fit))
 		grant(r, h, RAFT_PRE_VOTE_REPLY, out);
 }
 

@@ -79,7 +79,8 @@ on_executed(struct raft *r, const struct executed *e, struct outbox *out)
 		return;
 	apply_done(&r->apply, e, out);
 	apply_committed(&r->apply, &r->log, out);
-	backoff_on_progress(&r->backoff, &r->me, BACKOFF_EASE_BATCHES, r->timeout_ns);
+	backoff_on_progress(&r->backoff, &r->me, BACKOFF_EASE_BATCHES,
+	    max_u64(r->timeout_ns, requests_waited_ns(&r->requests)));
 }
 
 /* ---- Messages ------------------------------------------------------------------------------ */

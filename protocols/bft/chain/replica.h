@@ -280,8 +280,7 @@ struct chain {
 	uint64_t tenure_ns; /* since when the leader has been it */
 	uint64_t lag_ns;    /* since when siblings have waited for the next commit */
 	uint64_t pace_ns;   /* what views take that end well: a running mean; 0: none has yet */
-	replica_set
-	    quick; /* leaders whose views have belied a slow pace, since its last slow view */
+	replica_set quick;  /* leaders whose views were quick, since the last slow view */
 	uint32_t failures;  /* views that ended with a TC since the last commit, save for */
 	uint32_t explained; /* ... those for which a client may be to blame */
 	uint32_t barren; /* views that ended with a TC since a commit that somebody waited for: */

@@ -140,6 +140,16 @@ vr_order_count(struct vr *r, const uint64_t *reached, uint32_t quorum, struct ou
 	    r, progress_reached(&r->me, reached, quorum - itself, r->log.committed), out);
 }
 
+/* A primary that serves only some clients must not shorten its successor's time. */
+uint64_t
+vr_order_timeout_least_ns(const struct vr *r)
+{
+	uint64_t busy_ns = r->me.config.view_timeout_ns << VR_BACKOFF_BUSY;
+	uint64_t commit_ns = VR_TIMEOUT_COMMITS * vitals_latency_ns(&r->vitals);
+	return max_u64(max_u64(r->me.now_ns < r->calm_ns ? busy_ns : 0, commit_ns),
+	    requests_waited_ns(&r->requests));
+}
+
 void
 vr_order_decide(struct vr *r, uint64_t seq, struct outbox *out)
 {

@@ -2,7 +2,7 @@
 /* See probe.h. One core. */
 #include "protocols/cft/viewstamped/replica.h"
 
-enum { ASK_TICKS = 4, MISTAKES_MAX = 8 };
+enum { ASK_TICKS = 4, MISTAKES_MAX = 8, PREMATURE_MAX = 127 };
 
 /* ---- who is alive ------------------------------------------------------------------- */
 
@@ -134,7 +134,9 @@ vr_probe_on_message(struct vr *r, const struct event *event, struct outbox *out)
 		}
 		if (probe.value == r->cancelled) {
 			r->cancelled = 0;
-			r->premature++;
+			/* A source whose blocks are lost may answer just after the cancellation. */
+			uint32_t more = r->cancelled_stuck ? 1 : r->premature + 1;
+			r->premature = min_u32(r->premature + more, PREMATURE_MAX);
 		}
 		break;
 	case PROBE_RENEW:
@@ -204,7 +206,12 @@ complaints_tick(struct vr *r, struct outbox *out)
 	bool helps = RULE(VR_WAITS_ALONE) ? RULE(VR_OTHERS_UNHEARD) : false;
 	bool refuted = r->me.now_ns - r->complaints.last_ns > r->me.config.view_timeout_ns / 2 &&
 		       r->vitals.peers[vr_primary(r)].fit_ns > r->complaints.last_ns;
-	if (refuted || !r->active || vr_leads(r) || r->wanted > r->me.view || !helps)
+	/* Complaints may come only once a timeout, and a laggard has no better evidence. */
+	if (apply_is_outpaced(&r->apply))
+		refuted &= vitals_alive_ns(&r->vitals, r->complaints.last_ns) <= r->me.now_ns;
+	/* A laggard enters a view only with its state, and has no view timer until then. */
+	bool timed = !r->active && !apply_is_outpaced(&r->apply);
+	if (refuted || timed || vr_leads(r) || r->wanted > r->me.view || !helps)
 		r->complaints.last_ns = 0;
 	uint64_t fit_ns = apply_is_outpaced(&r->apply) ? 0 : r->vitals.peers[vr_primary(r)].fit_ns;
 	uint64_t since_ns = max_u64(r->complaints.first_ns, fit_ns);

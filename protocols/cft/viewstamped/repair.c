@@ -7,11 +7,12 @@
 #include "protocols/cft/viewstamped/replica.h"
 
 enum {
-	ORPHAN_TIMEOUTS = 4, /* until a transfer is cancelled whose state nobody confirms */
-	ORPHAN_ASKS = 3,     /* unanswered ones before that, since repeats may be rare */
-	STUCK_TIMEOUTS = 8,  /* without a block, until confirmations count no more */
-	REST_FACTOR = 4,     /* times as long as blocks had come is added to that */
-	FETCH_AHEAD = 2,     /* in word_note.ask: one numbered request, wherever it lies */
+	ORPHAN_TIMEOUTS = 4,	  /* until a transfer is cancelled whose state nobody confirms */
+	ORPHAN_ASKS = 3,	  /* unanswered ones before that, since repeats may be rare */
+	STUCK_TIMEOUTS = 8,	  /* without a block, until confirmations count no more */
+	STUCK_TIMEOUTS_MAX = 128, /* a source whose blocks are lost raises false alarms, too */
+	REST_FACTOR = 4,	  /* times as long as blocks had come is added to that */
+	FETCH_AHEAD = 2,	  /* in word_note.ask: one numbered request, wherever it lies */
 };
 
 /* ---- entries ------------------------------------------------------------------------ */
@@ -34,7 +35,7 @@ fetch_say(struct vr *r, struct progress_range range, replica_set to, struct outb
 	struct word_note note = {.life = r->lives[r->me.config.self],
 	    .last = range.end,
 	    .ask = range.end == 0 ? r->apply.pace.misses : r->active,
-	    .left = r->apply.fetching};
+	    .left = r->apply.moving ? r->apply.fetching : 0};
 	struct word word = {
 	    .type = VR_FETCH,
 	    .view = r->me.view,
@@ -190,7 +191,8 @@ vr_repair_answer(struct vr *r, struct outbox *out)
 bool
 vr_repair_is_stuck(const struct vr *r)
 {
-	uint64_t timeouts = STUCK_TIMEOUTS * (r->premature + UINT64_C(1));
+	uint64_t timeouts =
+	    min_u64(STUCK_TIMEOUTS * (r->premature + UINT64_C(1)), STUCK_TIMEOUTS_MAX);
 	/* The engine rests after losses, for longer on slow links, where more is at stake, too. */
 	uint64_t rest_ns = REST_FACTOR * min_u64(r->apply.transferred_ns - r->transfer_ns,
 					     TRANSFER_TIMEOUT_NS_MAX);
@@ -204,6 +206,8 @@ transfer_to(struct vr *r, const struct message *m, struct outbox *out)
 {
 	/* The holder of the abandoned state may still offer it, and so undo the retreat at once. */
 	bool retreats = r->apply.moving && (m == NULL || m->header->seq < r->apply.fetching);
+	if (retreats)
+		r->cancelled_stuck = vr_repair_is_stuck(r);
 	if (retreats || vr_repair_is_stuck(r)) {
 		r->stuck_on = r->apply.fetching;
 		r->shunned_ns = r->me.now_ns;
@@ -386,6 +390,19 @@ remind(struct vr *r, struct outbox *out)
 		r->reminded = r->log.committed + 1;
 }
 
+/*
+ * The primary's committed entries do not arrive. The other backups have them, and see no reason to
+ * replace it. But sibling instances may need this replica, whose logs fill up behind the gap.
+ */
+static bool
+gap_needs_state(const struct vr *r)
+{
+	uint64_t wait_ns =
+	    backoff_timeout_ns(&r->backoff, &r->me) + 2 * r->me.config.view_timeout_ns;
+	return r->me.config.instances_count > 1 && r->active && !vr_leads(r) && !r->apply.moving &&
+	       r->decided > r->log.committed && r->me.now_ns - r->progress_ns > wait_ns;
+}
+
 void
 vr_repair_tick(struct vr *r, struct outbox *out)
 {
@@ -418,4 +435,7 @@ vr_repair_tick(struct vr *r, struct outbox *out)
 		transfer_tick(r, out);
 	else if (apply_is_stateless(&r->apply))
 		fetch_say(r, (struct progress_range){1, 0}, r->me.everybody, out);
+	else if (r->tick % VR_TICKS_PER_TIMEOUT == 0 && gap_needs_state(r))
+		fetch_say(
+		    r, (struct progress_range){r->log.committed + 1, 0}, r->me.everybody, out);
 }

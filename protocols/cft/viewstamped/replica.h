@@ -201,7 +201,8 @@ struct vr {
 	uint64_t confirmed_ns; /* when some replica was last known to keep apply.fetching */
 	uint64_t unconfirmed;  /* questions about it since then */
 	uint64_t cancelled;    /* the checkpoint whose transfer was last given up, or 0 */
-	uint32_t premature;    /* cancellations that a late confirmation has proved wrong */
+	bool cancelled_stuck;  /* it had got no block for long */
+	uint32_t premature;    /* grows when a late confirmation proves a cancellation wrong */
 	uint64_t stuck_on; /* the checkpoint whose transfer last got stuck or was given up, or 0 */
 	uint64_t shunned_ns; /* since when offers of it are ignored */
 
@@ -373,6 +374,8 @@ bool vr_order_on_prepare_ok(struct vr *r, const struct message_header *h, struct
 void vr_order_count(struct vr *r, const uint64_t *reached, uint32_t quorum, struct outbox *out);
 /* All up to `seq` is committed, as far as the log goes. */
 void vr_order_decide(struct vr *r, uint64_t seq, struct outbox *out);
+/* Progress does not shrink a doubled timeout below this. */
+uint64_t vr_order_timeout_least_ns(const struct vr *r);
 
 /*
  * A delivery has been executed: the view's timeout may shrink. Speculation does not count, for it
@@ -381,7 +384,6 @@ void vr_order_decide(struct vr *r, uint64_t seq, struct outbox *out);
 static inline void
 vr_order_on_progress(struct vr *r)
 {
-	uint64_t busy_ns = r->me.config.view_timeout_ns << VR_BACKOFF_BUSY;
 	uint64_t settled = min_u64(r->apply.executed, r->log.committed);
 	if (siblings_on_executed(&r->siblings, &r->requests))
 		r->progress_ns = r->me.now_ns;
@@ -391,9 +393,7 @@ vr_order_on_progress(struct vr *r)
 	/* Catching up in a view change shows nothing, and probes need a doubled timeout. */
 	if (!r->active)
 		return;
-	uint64_t least_ns = r->me.now_ns < r->calm_ns ? busy_ns : 0;
-	if (r->backoff.doublings > 0)
-		least_ns = max_u64(least_ns, VR_TIMEOUT_COMMITS * vitals_latency_ns(&r->vitals));
+	uint64_t least_ns = r->backoff.doublings > 0 ? vr_order_timeout_least_ns(r) : 0;
 	backoff_on_progress(&r->backoff, &r->me, BACKOFF_EASE_BATCHES, least_ns);
 }
 

@@ -160,7 +160,8 @@ vr_view_on_timer(struct vr *r, struct outbox *out)
 	bool alone = !vr_view_is_doubted(r) || !RULE(VR_OTHERS_UNHEARD);
 	if (siblings_are_late(r) && alone) {
 		/* This instance's primary is not to blame: the wait begins anew. */
-		r->requests.head_ns = r->me.now_ns;
+		if (siblings_excuse(&r->siblings, &r->requests, r->apply.executed))
+			r->requests.head_ns = r->me.now_ns;
 		if (r->log.committed >= siblings_slot_owed(&r->me, r->frontier, r->apply.executed))
 			r->progress_ns = r->me.now_ns;
 		if (vr_view_deadline(r) > r->me.now_ns)
@@ -186,6 +187,8 @@ view_set(struct vr *r, uint64_t view, struct outbox *out)
 	r->heard = 0;
 	r->urgent = 0;
 	r->asked_ns = 0;
+	memset(&r->complaints, 0, sizeof(r->complaints));
+	r->siblings.excuse.place = 0;
 	VR_HOOK(r->hooks.on_leave, r);
 	r->progress.owed = 0; /* entries of the log that was this view's are not the next one's */
 	reads_drop(&r->reads);
@@ -478,8 +481,8 @@ is_passed_over(const struct vr *r, const struct message *m)
 		    m->header->seq <= r->log.last;
 	if (!set_has(r->suspects, m->header->sender) || held)
 		return false;
-	uint64_t others_ns = min_u64(
-	    vitals_others_ns(&r->vitals, r->suspects), backoff_timeout_ns(&r->backoff, &r->me) / 2);
+	uint64_t others_ns = min_u64(vitals_others_ns(&r->vitals, r->suspects, VITALS_FIT),
+	    backoff_timeout_ns(&r->backoff, &r->me) / 2);
 	return r->me.now_ns - r->change_ns <
 	       r->me.config.view_timeout_ns / 2 + max_u64(r->me.config.round_trip_ns, others_ns);
 }

@@ -125,7 +125,24 @@ long_transfer_outlasts_a_pause(void)
 	scenario_tell(&s);
 }
 
+/* In a long outage, a source whose blocks are lost confirms its state after many cancellations. */
+static void
+patience_with_a_transfer_is_bounded(void)
+{
+	static struct vr r;
+	r.me.config.view_timeout_ns = MS;
+	r.apply = (struct apply){.me = &r.me, .moving = true, .transferred = 1};
+	r.me.now_ns = 9 * MS;
+	CU_ASSERT(vr_repair_is_stuck(&r));
+	r.premature = 127;
+	r.me.now_ns = 128 * MS;
+	CU_ASSERT(!vr_repair_is_stuck(&r));
+	r.me.now_ns = 129 * MS;
+	CU_ASSERT(vr_repair_is_stuck(&r));
+}
+
 static const struct unit_story stories[] = {
+    STORY(patience_with_a_transfer_is_bounded),
     STORY(long_transfer_outlasts_a_pause),
     STORY(older_entry),
     STORY(long_log),

@@ -110,6 +110,14 @@ vitals_alive_ns(const struct vitals *v, uint64_t heard_ns)
 		   : heard_ns + v->gap_ns + ALIVE_TIMEOUTS * v->me->config.view_timeout_ns;
 }
 
+uint64_t
+vitals_mute_ns(const struct vitals *v, uint32_t replica)
+{
+	const struct vitals_peer *peer = &v->peers[replica];
+	return peer->fit_ns == peer->answered_ns ? MUTE_WRITES * min_u64(peer->disk_ns, v->disk_ns)
+						 : 0;
+}
+
 bool
 vitals_disk_is_slow(const struct vitals *v)
 {

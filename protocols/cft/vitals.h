@@ -97,6 +97,11 @@ uint64_t vitals_alive_ns(const struct vitals *v, uint64_t heard_ns);
 bool vitals_disk_is_slow(const struct vitals *v);
 /* Is a write long overdue? It needs vitals_disk_watch(). */
 bool vitals_disk_hangs(const struct vitals *v);
+/*
+ * How much longer a fit peer may be silent because its journal is full. Only a replica whose own
+ * disk is as slow excuses that, since it would do no better and notices when disks recover.
+ */
+uint64_t vitals_mute_ns(const struct vitals *v, uint32_t replica);
 /* How long a write here and a durable answer of a majority take; 0: no majority answers probes. */
 uint64_t vitals_latency_ns(const struct vitals *v);
 /* How long a majority's answer takes if only such peers count, and none of `excluded`; or 0. */

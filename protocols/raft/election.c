@@ -85,6 +85,10 @@ raft_leader_heard(struct raft *r, uint16_t leader, struct outbox *out)
 		return;
 	r->leader = leader;
 	r->following.since_ns = r->me.now_ns;
+	/* Otherwise a leader whose terms are short could ignore a request for ever. */
+	r->following.debt_ns = leader == r->followed ? r->starved_ns : 0;
+	r->followed = leader;
+	r->starved_ns = r->following.debt_ns;
 	uint32_t n = r->me.config.replicas_count;
 	uint32_t first = bft_primary(&r->me.config, r->me.config.instance, 0);
 	r->client_view = r->me.view * n + (leader + n - first) % n;
@@ -184,7 +188,8 @@ raft_starved_ns(const struct raft *r)
 		since_ns = min_u64(since_ns, r->following.owed_ns);
 	if (r->recovering)
 		return 0;
-	uint64_t waited_ns = r->me.now_ns - max_u64(since_ns, r->following.since_ns);
+	uint64_t waited_ns = min_u64(
+	    r->me.now_ns - since_ns, r->me.now_ns - r->following.since_ns + r->following.debt_ns);
 	/* Nothing is served here during a state transfer, which is no fault while it advances. */
 	if (r->apply.moving && !apply_is_outpaced(&r->apply))
 		return min_u64(waited_ns, apply_transfer_idle_ns(&r->apply));
@@ -240,6 +245,8 @@ raft_election_tick(struct raft *r, struct outbox *out)
 		r->following.head_ns = r->requests.head_ns;
 		r->following.head_index = r->log.committed;
 	}
+	if (r->leader != RAFT_NOBODY && r->me.now_ns - r->heard_ns < r->me.config.view_timeout_ns)
+		r->starved_ns = raft_starved_ns(r);
 	if (!r->following.unheard)
 		r->following.trusted_last = r->log.last;
 	/* A deaf leader cannot learn that the disks are fast again, so its check-quorum is late. */

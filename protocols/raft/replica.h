@@ -30,6 +30,7 @@ struct raft_following {
 	uint64_t leader_last;	      /* the highest index that the leader has mentioned */
 	uint64_t match;		      /* the log equals the leader's up to here */
 	uint64_t since_ns;	      /* when the leader was first heard */
+	uint64_t debt_ns;	      /* a wait in its previous term, which still counts */
 	uint64_t head_ns;	      /* that of `requests`, ... */
 	uint64_t head_index;	      /* ... and the commit index when it last changed */
 	uint64_t owed;		      /* an index that sibling instances wait for, ... */
@@ -89,6 +90,8 @@ struct raft {
 	struct backoff backoff;
 	uint32_t deposed;    /* the last leader that this replica has given up, ... */
 	uint64_t deposed_ns; /* ... and when; 0: none */
+	uint16_t followed;   /* the leader that was heard last, ... */
+	uint64_t starved_ns; /* ... and raft_starved_ns() at that time */
 	uint64_t tick;
 	uint64_t tick_ns; /* when the next one is due; 0: the journal is being replayed */
 

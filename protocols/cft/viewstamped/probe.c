@@ -49,8 +49,10 @@ alive_ns(const struct vr *r, uint64_t heard_ns)
 uint64_t
 vr_probe_alive_ns(const struct vr *r)
 {
-	uint64_t at_ns =
-	    vr_leads(r) ? TIME_NEVER : alive_ns(r, r->vitals.peers[vr_primary(r)].fit_ns);
+	uint64_t at_ns = TIME_NEVER;
+	if (!vr_leads(r))
+		at_ns = alive_ns(r, r->vitals.peers[vr_primary(r)].fit_ns) +
+			vitals_mute_ns(&r->vitals, vr_primary(r));
 	if (r->hooks.sequencer_ns == NULL || !r->active)
 		return at_ns;
 	uint64_t heard_ns = r->hooks.sequencer_ns(r);

@@ -103,6 +103,46 @@ slots_erase(struct journal_scan *scan, uint32_t index)
 	return result;
 }
 
+/* The size of the block at `at` in the loaded file, if it is of a segment yet to come; else 0. */
+static uint32_t
+stale_size(const struct journal *j, uint32_t index, uint64_t at)
+{
+	const struct journal_header *header = (const void *)(j->scan.bytes + at);
+	uint64_t available = j->scan.segments[index].used - at;
+	bool stale =
+	    available > 0 && journal_block_parse(j->scan.bytes + at, available) == JOURNAL_WHOLE &&
+	    header->id == j->id && header->unit == at / DISK_UNIT &&
+	    header->segment % j->segments_count != index && header->segment >= j->next.segment;
+	return stale ? (uint32_t)journal_units(header->size) : 0;
+}
+
+/*
+ * After a loss, the journal goes on in an earlier segment. A recycled file could then get its
+ * former name back, and its blocks would be taken for the newest.
+ */
+static int
+stale_erase(struct journal *j, uint32_t index)
+{
+	enum { RUN_SIZE = 1 << 20 };
+	struct journal_scan *scan = &j->scan;
+	char ignored[JOURNAL_ERROR_SIZE];
+	int result = 0;
+	if (scan->segments[index].stale_end <= j->next.segment)
+		return 0;
+	if (!journal_search_load(scan, index, ignored))
+		return -EIO;
+	for (uint64_t at = 0; result == 0 && at < scan->segments[index].used;) {
+		struct disk_place run = {.file = scan->files[index], .offset = at};
+		for (uint32_t size = 1; size > 0 && run.size < RUN_SIZE; run.size += size)
+			size = stale_size(j, index, at + run.size);
+		memset(scan->bytes + at, 0, run.size);
+		if (run.size > 0)
+			result = scan->disk->put(scan->disk->self, &run, scan->bytes + at);
+		at += run.size > 0 ? run.size : DISK_UNIT;
+	}
+	return result;
+}
+
 /* Makes the open slot that of `stripe` up to the end of block `last`, and stores it if need be. */
 static int
 stripe_cover(struct journal *j, const struct journal_header *last, uint32_t stripe)
@@ -169,6 +209,8 @@ steps_run(struct journal *j)
 		result = repairs_write(&j->scan, i);
 	for (uint32_t i = 0; result == 0 && i < j->segments_count; i++)
 		result = slots_erase(&j->scan, i);
+	for (uint32_t i = 0; result == 0 && i < j->segments_count; i++)
+		result = stale_erase(j, i);
 	if (result == 0 && j->scan.last != NULL)
 		result = journal_scan_cut(&j->scan);
 	if (result == 0 && j->parity != NULL)

@@ -35,6 +35,7 @@ struct journal_segment {
 	bool searched;
 	bool begins; /* its first block is whole */
 	struct journal_header first;
+	uint64_t stale_end; /* 1 + the last segment that it held under a former name; 0: none */
 };
 
 struct journal_scan {

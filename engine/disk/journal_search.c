@@ -205,6 +205,17 @@ block_judge(const struct journal_scan *scan, uint32_t index, const struct journa
 	return journal_search_complain(error, scan, index, what);
 }
 
+/* A block from before its file was recycled. Its promise may be the only trace of lost files. */
+static void
+stale_note(struct journal_scan *scan, uint32_t index, const struct journal_header *header)
+{
+	struct journal_segment *segment = &scan->segments[index];
+	if (header->segment >= segment->stale_end)
+		segment->stale_end = header->segment + 1;
+	if (header->durable > scan->promised)
+		scan->promised = header->durable;
+}
+
 /* *ours: it is a whole block of this journal, in its place. False: it does not belong here at all.
  */
 static bool
@@ -220,8 +231,11 @@ block_look(struct journal_scan *scan, uint32_t index, const struct journal_heade
 	*ours = parsed == JOURNAL_WHOLE && header->id == scan->id;
 	if (*ours && header->segments > scan->files_count)
 		return journal_search_complain(error, scan, scan->files_count, "is missing");
-	*ours =
-	    *ours && header->unit == at / DISK_UNIT && header->segment % scan->files_count == index;
+	*ours = *ours && header->unit == at / DISK_UNIT;
+	if (*ours && header->segment % scan->files_count != index) {
+		stale_note(scan, index, header);
+		*ours = false;
+	}
 	return true;
 }
 

@@ -137,6 +137,20 @@ file_harm(uint32_t index, uint64_t how)
 		memset(file->bytes + BURST, 0, file->size - BURST);
 }
 
+/* Drops all that a damaged journal has, as a replica with peers does. */
+static void
+forget(void)
+{
+	rig.last = rig.durable = journal_last(rig.journal);
+	rig.trimmed = rig.last + 1;
+	journal_trim(rig.journal, rig.trimmed);
+	rig_settle(&rig);
+	CU_ASSERT_TRUE(rig_append(&rig));
+	rig_settle(&rig);
+	rig_crash(&rig);
+	CU_ASSERT_TRUE_FATAL(rig_start(&rig));
+}
+
 /* rig_start() fails the test if a journal opens without a record that was durable. */
 static void
 a_loss_is_harmless_or_stays_known(void)
@@ -158,20 +172,82 @@ a_loss_is_harmless_or_stays_known(void)
 		for (uint64_t steps = 0; !prepare_cut(steps % 2); steps++)
 			CU_ASSERT_TRUE_FATAL(salvage() == damaged && steps < 100);
 		CU_ASSERT_EQUAL(salvage(), damaged);
-		if (damaged) {
-			rig.last = rig.durable = journal_last(rig.journal);
-			rig.trimmed = rig.last + 1;
-			journal_trim(rig.journal, rig.trimmed);
-			rig_settle(&rig);
-			CU_ASSERT_TRUE(rig_append(&rig));
-			rig_settle(&rig);
-			rig_crash(&rig);
-			CU_ASSERT_TRUE_FATAL(rig_start(&rig));
-		}
+		if (damaged)
+			forget();
 		goes_on();
 		end();
 	}
 	CU_ASSERT_TRUE(harmless > SEEDS / 2 && harmless < 2 * SEEDS);
+}
+
+/* A steady load that keeps one record, so each freed file is renamed to be the next one. */
+static void
+recycle(uint64_t records)
+{
+	journal_reserve(rig.journal, 0, rig_shape.segment_size / 2);
+	rig_settle(&rig);
+	for (uint64_t i = 0; i < records; i++) {
+		CU_ASSERT_TRUE(rig_append(&rig));
+		rig_settle(&rig);
+		rig.trimmed = rig.durable;
+		journal_trim(rig.journal, rig.trimmed);
+	}
+	rig_settle(&rig);
+	rig_crash(&rig);
+}
+
+/* After a loss, segments are numbered anew, and a recycled file may get its former name back. */
+static void
+recycled_files_do_not_come_back(void)
+{
+	enum { SUBSETS = 14, CASES = 2 * SUBSETS, LENGTHS = 16 };
+	uint32_t losses = 0;
+	for (uint64_t i = 0; i < (uint64_t)CASES * LENGTHS; i++) {
+		const struct disk_fake_options disk = {
+		    .seed = 2 + 4 * i, .latency_ns = 1000, .parity = true, .slow_space = true};
+		rig_open(&rig, &disk);
+		rig.options.fallback = rig_shape;
+		recycle(10 + 5 * (i / CASES));
+		if (i % CASES >= SUBSETS)
+			disk_fake_remove(&rig.disk, "parity-journal");
+		for (uint32_t k = 0; k < rig_shape.segments_count; k++) {
+			if ((1 + i % SUBSETS) >> k & 1)
+				file_harm(k, 0);
+		}
+		bool damaged = !rig_start(&rig);
+		rig_crash(&rig);
+		losses += damaged;
+		CU_ASSERT_EQUAL(salvage(), damaged);
+		for (uint64_t steps = 0; !prepare_cut(steps % 4); steps++)
+			CU_ASSERT_TRUE_FATAL(salvage() == damaged && steps < 100);
+		CU_ASSERT_EQUAL(salvage(), damaged);
+		journal_reserve(rig.journal, 0, rig_shape.segment_size / 2);
+		if (damaged)
+			forget();
+		for (uint32_t life = 0; damaged && life < 12; life++) {
+			recycle(5);
+			CU_ASSERT_TRUE_FATAL(rig_start(&rig));
+		}
+		end();
+	}
+	CU_ASSERT_TRUE(losses > CASES * LENGTHS / 3);
+}
+
+/* The first file is a whole journal by itself, and only the recycled second one tells of more. */
+static void
+a_recycled_file_shows_a_loss(void)
+{
+	const struct disk_fake_options disk = {.seed = 1, .latency_ns = 1000};
+	rig_open(&rig, &disk);
+	while (rig.disk.files[2].bytes[0] == 0)
+		rig_step(&rig);
+	rig_settle(&rig);
+	rig_crash(&rig);
+	disk_fake_remove(&rig.disk, "journal-0002");
+	(void)snprintf(rig.disk.files[1].name, DISK_FAKE_NAME_SIZE, "journal-0003");
+	(void)snprintf(rig.disk.files[3].name, DISK_FAKE_NAME_SIZE, "journal-0001");
+	CU_ASSERT_FALSE(rig_start(&rig));
+	end();
 }
 
 static void
@@ -278,6 +354,8 @@ static const struct unit_story stories[] = {
     {"parity is current when idle and after a start",
 	parity_is_current_when_idle_and_after_a_start},
     {"a loss is harmless or stays known", a_loss_is_harmless_or_stays_known},
+    {"recycled files do not come back", recycled_files_do_not_come_back},
+    {"a recycled file shows a loss", a_recycled_file_shows_a_loss},
     {"growing survives a crash at each step", growing_survives_a_crash_at_each_step},
     {"rewinding survives a crash at each step", rewinding_survives_a_crash_at_each_step},
     {"batches come from a peer", batches_come_from_a_peer},

@@ -87,7 +87,8 @@ is_fit(const struct vr *r)
 {
 	uint32_t reached = 1;
 	for (uint32_t i = 0; i < r->me.config.replicas_count; i++)
-		reached += trusted_ns(r, r->vitals.peers[i].answered_ns) > r->me.now_ns;
+		reached += i != r->me.config.self &&
+			   alive_ns(r, r->vitals.peers[i].answered_ns) > r->me.now_ns;
 	return !r->lost && !r->apply.moving && !sequencer_is_lost(r) &&
 	       (r->backoff.doublings == 0 || reached >= r->me.quorum);
 }
@@ -219,16 +220,23 @@ complaints_tick(struct vr *r, struct outbox *out)
 	uint64_t since_ns = max_u64(r->complaints.first_ns, fit_ns);
 	/* As for a request, a primary that is only slow gets the doubled timeout. */
 	uint64_t most_ns = since_ns + backoff_timeout_ns(&r->backoff, &r->me);
-	if (r->complaints.last_ns != 0 && r->me.now_ns - since_ns > r->me.config.view_timeout_ns &&
+	/* A laggard takes the complaint's word for it, so that must itself have lasted. */
+	uint64_t until_ns = apply_is_outpaced(&r->apply) ? r->complaints.last_ns : r->me.now_ns;
+	uint64_t lasted_ns = until_ns - since_ns;
+	if (r->complaints.last_ns != 0 && lasted_ns > r->me.config.view_timeout_ns &&
 	    r->me.now_ns > min_u64(most_ns, vr_probe_alive_ns(r)))
 		vr_view_want(r, out);
 }
 
-/* A primary excuses its hung disk for as long as the backups report slow ones. */
+/* A stale measurement would excuse a primary's hung disk, or its silence. */
 static void
 disk_remeasure(struct vr *r, struct outbox *out)
 {
-	uint64_t waited_ns = r->me.now_ns - max_u64(r->progress_ns, r->change_ns);
+	/* While no slot waits, a sequencer's heartbeats pass for progress. */
+	uint64_t since_ns = min_u64(r->progress_ns, r->vitals.peers[vr_primary(r)].fit_ns);
+	if (r->requests.pool.count > 0)
+		since_ns = min_u64(since_ns, r->requests.head_ns);
+	uint64_t waited_ns = r->me.now_ns - max_u64(since_ns, r->change_ns);
 	if (r->tick % VR_TICKS_PER_TIMEOUT != 0 || waited_ns < r->me.config.view_timeout_ns ||
 	    vr_leads(r) || r->lost || r->apply.moving || r->vitals.disk_pending > 0 ||
 	    !vitals_disk_is_stale(&r->vitals))

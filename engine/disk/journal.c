@@ -110,6 +110,8 @@ block_write(struct journal *j, struct journal_header *header, const struct journ
 	j->next =
 	    (struct journal_position){.segment = place->segment, .offset = place->offset + size};
 	journal_file(j, place->segment)->size = j->next.offset;
+	if (place->offset == 0)
+		journal_file(j, place->segment)->first_block = j->block;
 	j->ends[place->segment % j->segments_count] = j->last;
 	j->previous = header->checksum;
 	j->told = j->done;
@@ -168,11 +170,14 @@ mark_consider(struct journal *j)
 	}
 	bool full = !place_find(j, j->block_size, &place);
 	if (full && trim_frees(j) &&
-	    j->next.offset + DISK_UNIT <= journal_filled(j, j->next.segment))
+	    j->next.offset + DISK_UNIT <= journal_filled(j, j->next.segment)) {
 		mark_send(j, &j->next);
-	else if (j->quiet++ >= j->disk->quiet && j->weighty > j->told &&
-		 place_find(j, DISK_UNIT, &place))
-		mark_send(j, &place);
+	} else if (j->quiet++ >= j->disk->quiet && j->weighty > j->told) {
+		if (place_find(j, DISK_UNIT, &place))
+			mark_send(j, &place);
+		else if (j->parity != NULL)
+			(void)parity_flush(j->parity);
+	}
 }
 
 /* ---- Completions -------------------------------------------------------- */

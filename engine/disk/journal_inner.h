@@ -33,6 +33,7 @@ struct journal_file {
 	uint64_t extent;       /* nothing beyond is allocated */
 	uint64_t filled;       /* written at least once */
 	uint64_t size;	       /* the blocks of a segment that is in use */
+	uint64_t first_block;  /* the number of the first one */
 };
 
 enum journal_task {
@@ -44,6 +45,7 @@ enum journal_task {
 	JOURNAL_TASK_RELEASE_SLOTS,
 	JOURNAL_TASK_EXCHANGE,
 	JOURNAL_TASK_EXTEND,
+	JOURNAL_TASK_ANCHOR,
 };
 
 /* The state of journal_space.c. */
@@ -59,6 +61,7 @@ struct journal_space {
 	_Atomic int result; /* the disk's */
 	uint64_t segment;   /* the one that the task is for */
 	uint64_t end;	    /* the task's new bound; for an exchange, the other segment */
+	uint64_t anchored;  /* the block that the parity file's anchor states */
 	uint64_t reserve;   /* as given to journal_reserve() */
 	uint64_t spare;
 	uint64_t segment_size_wanted;
@@ -123,6 +126,14 @@ static inline struct journal_file *
 journal_file(const struct journal *j, uint64_t segment)
 {
 	return &j->files[segment % j->segments_count];
+}
+
+/* A durable block behind those of all free segments, which no rewind cuts off. */
+static inline uint64_t
+journal_anchor_due(const struct journal *j)
+{
+	uint64_t first = journal_file(j, j->oldest)->first_block;
+	return first < j->done ? first : j->done;
 }
 
 /* Bytes of a segment where blocks can be, from its beginning on. */

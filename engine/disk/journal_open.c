@@ -169,7 +169,10 @@ position_restore(struct journal *j)
 		if (header->records > 0)
 			j->weighty = header->block;
 		j->ends[header->segment % j->segments_count] = header->first + header->records - 1;
-		journal_file(j, header->segment)->size = journal_block_end(header);
+		struct journal_file *file = journal_file(j, header->segment);
+		file->size = journal_block_end(header);
+		if (file->first_block == 0)
+			file->first_block = header->block;
 	}
 	if (scan->last->kind == JOURNAL_CUT && last->segment + 1 - j->oldest < j->segments_count)
 		j->next = (struct journal_position){.segment = last->segment + 1};

@@ -29,7 +29,7 @@ struct parity_digest {
 	uint32_t order; /* depends on the order of the words, too */
 };
 
-/* As stored. The file's first unit is a head without units, which only states `durable`. */
+/* As stored. The file's first unit, the anchor, is a head without units: it states `durable`. */
 struct parity_head {
 	uint32_t magic;
 	uint32_t checksum; /* CRC-32C from `id` to the end of the columns in use */
@@ -53,6 +53,7 @@ struct parity_slot {
 struct parity {
 	_Alignas(DISK_UNIT) struct parity_slot open; /* the stripe that is being filled */
 	struct parity_slot queue[PARITY_QUEUE];
+	struct parity_slot anchor; /* on its way to the disk */
 	_Atomic int results[PARITY_QUEUE];
 	const struct disk *disk;
 	uint32_t file;

@@ -33,21 +33,23 @@ slot_put(struct journal_scan *scan, uint64_t offset, struct parity_slot *slot)
 	return scan->disk->put(scan->disk->self, &place, slot);
 }
 
-/* Later steps remove the evidence of a lost tail, so it is first recorded where it stays. */
+/* Later steps remove the evidence of a loss, so it is first recorded where it stays. */
 static int
 parity_provide(struct journal *j)
 {
 	struct journal_scan *scan = &j->scan;
 	char name[JOURNAL_NAME_SIZE];
-	bool tail_lost = j->done > journal_scan_reach(scan);
-	if (j->parity == NULL && !tail_lost)
+	if (j->parity == NULL && scan->gaps == 0)
 		return 0;
 	parity_file_name(name, scan->name);
 	int result = file_provide(j->disk, name,
 	    parity_file_size(j->segments_count, j->segment_size), &scan->parity_file);
-	if (result < 0 || !tail_lost || scan->anchored == j->done)
+	uint64_t block = scan->gaps > 0 ? j->done : journal_anchor_due(j);
+	block += block == 0; /* every journal began with block 1 */
+	j->space.anchored = scan->anchored > block ? scan->anchored : block;
+	if (result < 0 || scan->anchored >= block)
 		return result;
-	scan->slot->head = (struct parity_head){.id = j->id, .durable = j->done};
+	scan->slot->head = (struct parity_head){.id = j->id, .durable = block};
 	return slot_put(scan, 0, scan->slot);
 }
 
@@ -125,12 +127,10 @@ stale_erase(struct journal *j, uint32_t index)
 {
 	enum { RUN_SIZE = 1 << 20 };
 	struct journal_scan *scan = &j->scan;
-	char ignored[JOURNAL_ERROR_SIZE];
-	int result = 0;
-	if (scan->segments[index].stale_end <= j->next.segment)
+	if (scan->gaps == 0 && scan->segments[index].stale_end <= j->next.segment)
 		return 0;
-	if (!journal_search_load(scan, index, ignored))
-		return -EIO;
+	/* A repair from an outdated slot could hide them. */
+	int result = journal_search_read(scan, index);
 	for (uint64_t at = 0; result == 0 && at < scan->segments[index].used;) {
 		struct disk_place run = {.file = scan->files[index], .offset = at};
 		for (uint32_t size = 1; size > 0 && run.size < RUN_SIZE; run.size += size)

@@ -131,6 +131,18 @@ chain_check(struct journal_scan *scan, uint32_t begin)
 	}
 }
 
+/* Without an anchor, the chain may be a free segment, and any lost file the newest. */
+static bool
+may_be_outdated(const struct journal_scan *scan)
+{
+	uint64_t size =
+	    scan->first_size < scan->segment_size ? scan->first_size : scan->segment_size;
+	bool lost = false;
+	for (uint32_t i = 0; i < scan->files_count; i++)
+		lost |= scan->segments[i].size < size / 4;
+	return lost && (scan->anchored == 0 || !scan->disk->parity);
+}
+
 /*
  * Could another block have followed in a part of a file that is gone? It counts as lost then. A
  * block takes a quarter of a segment at most, and begins the next one only if it does not fit, or
@@ -154,7 +166,7 @@ tail_check(struct journal_scan *scan)
 	    (own < scan->segment_size && own < end) || (may_be_full && next < block_size_max);
 	if (scan->last->kind == JOURNAL_CUT)
 		cut = next < block_size_max;
-	if (cut && scan->promised <= last->block)
+	if ((cut || may_be_outdated(scan)) && scan->promised <= last->block)
 		scan->promised = last->block + 1;
 }
 

@@ -117,12 +117,13 @@ journal_search_open(struct journal_scan *scan, const struct journal_shape *fallb
 }
 
 /* What cannot be read is as good as zero: found missing, like anything else that is damaged. */
-static int
-segment_read(struct journal_scan *scan, uint32_t index)
+int
+journal_search_read(struct journal_scan *scan, uint32_t index)
 {
 	const struct disk *disk = scan->disk;
 	const struct journal_segment *segment = &scan->segments[index];
 	uint64_t used = segment->used < segment->size ? segment->used : segment->size;
+	scan->loaded = UINT32_MAX;
 	memset(scan->bytes + used, 0, segment->used - used);
 	struct disk_place place = {.file = scan->files[index]};
 	int result = 0;
@@ -147,8 +148,7 @@ journal_search_load(struct journal_scan *scan, uint32_t index, char *error)
 {
 	if (scan->loaded == index)
 		return true;
-	scan->loaded = UINT32_MAX;
-	int result = segment_read(scan, index);
+	int result = journal_search_read(scan, index);
 	if (result < 0)
 		return journal_search_complain(error, scan, index, strerror(-result));
 	journal_repair_segment(scan, index);

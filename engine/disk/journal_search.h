@@ -27,4 +27,7 @@ bool journal_search_load(struct journal_scan *scan, uint32_t index, char *error)
 bool journal_search_complain(
     char *error, const struct journal_scan *scan, uint32_t index, const char *what);
 
+/* Reads a file into scan->bytes as it is, without repairs. 0 or a negative errno. */
+int journal_search_read(struct journal_scan *scan, uint32_t index);
+
 #endif

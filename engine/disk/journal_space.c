@@ -7,6 +7,9 @@
  * that `fills` therefore writes zeroes some blocks ahead, and moves a freed file to where it will
  * be needed next, so that a steady load writes no zeroes. All other freed space is released.
  *
+ * A free segment may thus keep its blocks while later ones go. It would pass for the whole journal
+ * if the live files were lost, so the parity file's anchor first states a later block.
+ *
  * One task is in progress at a time. Blocks keep out of the space that it works on.
  */
 #include <errno.h>
@@ -134,6 +137,8 @@ allocation_start(struct journal *j)
 			   ? file->held + FILL_SIZE
 			   : smaller(lack.offset + surplus_size(j), file->held + ALLOCATION_SIZE);
 	end = smaller(journal_units(end), j->segment_size);
+	/* Before the slots, or tidying would release them again. */
+	file->extent = larger(file->extent, end);
 	if (j->parity != NULL && file->slots < parity_stripes(end)) {
 		struct disk_write write =
 		    slots_of(j, lack.segment, file->slots, parity_stripes(end));
@@ -143,7 +148,6 @@ allocation_start(struct journal *j)
 		s->end = end;
 		return true;
 	}
-	file->extent = larger(file->extent, end);
 	task_start(j, JOURNAL_TASK_ALLOCATE, lack.segment,
 	    (struct disk_write){.action = DISK_ALLOCATE,
 		.place = {file->held, (uint32_t)(end - file->held), file->number}});
@@ -206,6 +210,20 @@ release_start(struct journal *j, uint64_t segment, uint64_t size, uint64_t slack
 }
 
 static bool
+anchoring_start(struct journal *j)
+{
+	uint64_t block = journal_anchor_due(j);
+	if (j->parity == NULL || j->space.anchored >= block)
+		return false;
+	struct parity_slot *anchor = &j->parity->anchor;
+	anchor->head = (struct parity_head){.id = j->id, .durable = block};
+	const struct disk_place place = {0, parity_slot_seal(anchor), j->parity->file};
+	task_start(j, JOURNAL_TASK_ANCHOR, j->oldest,
+	    (struct disk_write){.place = place, .bytes = anchor});
+	return true;
+}
+
+static bool
 tidying_start(struct journal *j)
 {
 	const struct journal_space *s = &j->space;
@@ -217,6 +235,8 @@ tidying_start(struct journal *j)
 		if (release_start(j, i, size, size / 2))
 			return true;
 	}
+	if (anchoring_start(j))
+		return true;
 	uint64_t left = larger(spare, reach - smaller(reach, j->segment_size));
 	left = s->cut_wanted ? larger(left, reach - j->next.offset) : left;
 	bool waits = false;
@@ -291,7 +311,7 @@ exchange_note(struct journal_file *a, struct journal_file *b)
 static void
 success_note(struct journal *j)
 {
-	const struct journal_space *s = &j->space;
+	struct journal_space *s = &j->space;
 	struct journal_file *file = journal_file(j, s->segment);
 	switch (s->task) {
 	case JOURNAL_TASK_FILL:
@@ -311,6 +331,9 @@ success_note(struct journal *j)
 		break;
 	case JOURNAL_TASK_EXCHANGE:
 		exchange_note(file, journal_file(j, s->end));
+		break;
+	case JOURNAL_TASK_ANCHOR:
+		s->anchored = j->parity->anchor.head.durable;
 		break;
 	default:
 		extension_note(j);

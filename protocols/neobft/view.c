@@ -273,7 +273,8 @@ may_take_part(const struct neobft *r, uint32_t replica)
  * A liar may have sent its VIEW-CHANGE to the leader alone, so the others can only be expected to
  * accept an end that all correct replicas' bounds allow. Raises `end` to the highest bound up to
  * which the leader can supply the log. True: that covers all replicas that are reachable.
- * `end` becomes UINT64_MAX if the leader has to wait, however long.
+ * `end` becomes UINT64_MAX if the leader has to wait beyond its grace period. That ends after half
+ * the timeout, since a replica whose VIEW-CHANGE takes longer could not confirm in time either.
  */
 static bool
 end_extend(const struct neobft *r, uint64_t *end)
@@ -283,12 +284,13 @@ end_extend(const struct neobft *r, uint64_t *end)
 	if (r->anchor > r->start.seq)
 		supplied = min_u64(supplied, max_u64(r->bound, r->anchor + 2 * r->interval));
 	uint64_t covered = max_u64(supplied, *end);
+	bool early = r->me.now_ns - r->change_ns < neobft_timeout_ns(r) / 2;
 	uint32_t count = 0;
 	for (uint32_t i = 0; i < r->me.config.replicas_count; i++) {
 		const struct stand *stand = &r->peers[i].stand;
 		bool current = stand_counts(r, stand);
 		/* It may be a liar's bound, which the missing VIEW-CHANGE would replace. */
-		if (*end > supplied && !current && may_take_part(r, i))
+		if (*end > supplied && !current && early && may_take_part(r, i))
 			*end = UINT64_MAX;
 		/* A slow replica is not waited for, but its bound is that of the last view. */
 		bool slow = is_linked(r, i) && stand->leaving.rank == r->start.rank;

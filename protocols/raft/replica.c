@@ -170,6 +170,7 @@ on_tick(struct raft *r, struct outbox *out)
 	r->tick++;
 	raft_election_tick(r, out);
 	raft_recovery_tick(r, out);
+	raft_snapshot_tick(r, out);
 	if (r->role == RAFT_LEADER)
 		raft_leader_tick(r, out);
 	requests_look_again(&r->requests);

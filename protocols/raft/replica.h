@@ -204,6 +204,7 @@ void raft_snapshot_offer(const struct raft *r, replica_set to, struct outbox *ou
 void raft_on_install_snapshot(struct raft *r, const struct message *m, struct outbox *out);
 /* Abandons the transfer in progress, and returns to the own last checkpoint. */
 void raft_snapshot_cancel(struct raft *r, struct outbox *out);
+void raft_snapshot_tick(struct raft *r, struct outbox *out);
 void raft_on_state(struct raft *r, const struct moved *moved, struct outbox *out);
 
 /* ---- persist.c ----------------------------------------------------------------------------- */

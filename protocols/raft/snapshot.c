@@ -47,6 +47,16 @@ raft_snapshot_cancel(struct raft *r, struct outbox *out)
 	fetch(r, (struct log_id){.seq = r->apply.checkpoint}, r->apply.checkpoint32, out);
 }
 
+/* Without a leader, nobody offers a better snapshot. Futile questions may delay the votes. */
+void
+raft_snapshot_tick(struct raft *r, struct outbox *out)
+{
+	uint64_t idle_max_ns = r->me.config.view_timeout_ns << BACKOFF_DOUBLINGS_MAX;
+	if (r->apply.moving && r->leader == RAFT_NOBODY &&
+	    apply_transfer_idle_ns(&r->apply) > idle_max_ns)
+		raft_snapshot_cancel(r, out);
+}
+
 /* A transfer goes on while the leader keeps its snapshot. An older offer may just be late. */
 static bool
 transfer_continues(struct raft *r, uint64_t oldest, uint64_t newest)

@@ -61,7 +61,7 @@ struct journal_space {
 	_Atomic int result; /* the disk's */
 	uint64_t segment;   /* the one that the task is for */
 	uint64_t end;	    /* the task's new bound; for an exchange, the other segment */
-	uint64_t anchored;  /* the block that the parity file's anchor states */
+	uint64_t anchored;  /* the block that the anchor states; UINT64_MAX: it has no space */
 	uint64_t reserve;   /* as given to journal_reserve() */
 	uint64_t spare;
 	uint64_t segment_size_wanted;

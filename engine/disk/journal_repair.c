@@ -65,10 +65,15 @@ journal_repair_open(struct journal_scan *scan)
 	/* The last slot may have been written without all of its columns. */
 	used += (int64_t)sizeof(scan->slot->columns);
 	scan->parity_used = (uint64_t)(used < size ? used : size);
+	return 0;
+}
+
+void
+journal_repair_anchor(struct journal_scan *scan)
+{
 	const struct disk_place anchor = {.file = scan->parity_file, .size = DISK_UNIT};
 	if (slot_read(scan, &anchor))
 		scan->anchored = scan->slot->head.durable;
-	return 0;
 }
 
 void

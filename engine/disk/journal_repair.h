@@ -28,4 +28,7 @@ void journal_repair_segment(struct journal_scan *scan, uint32_t index);
 /* Searches the peers for all units that stayed wrong so far. True: read the segments again. */
 bool journal_repair_borrow(struct journal_scan *scan);
 
+/* Reads the anchor. For a tool, which takes the first id that it sees, blocks come first. */
+void journal_repair_anchor(struct journal_scan *scan);
+
 #endif

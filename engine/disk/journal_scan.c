@@ -135,11 +135,9 @@ chain_check(struct journal_scan *scan, uint32_t begin)
 static bool
 may_be_outdated(const struct journal_scan *scan)
 {
-	uint64_t size =
-	    scan->first_size < scan->segment_size ? scan->first_size : scan->segment_size;
 	bool lost = false;
 	for (uint32_t i = 0; i < scan->files_count; i++)
-		lost |= scan->segments[i].size < size / 4;
+		lost |= scan->segments[i].size == 0 || scan->segments[i].severed;
 	return lost && (scan->anchored == 0 || !scan->disk->parity);
 }
 

@@ -33,7 +33,8 @@ struct journal_segment {
 	uint64_t size; /* of its file; less than segment_size if that is missing or truncated */
 	bool repaired; /* it has a repaired block of the chain */
 	bool searched;
-	bool begins; /* its first block is whole */
+	bool begins;  /* its first block is whole */
+	bool severed; /* the file ends within its first block */
 	struct journal_header first;
 	uint64_t stale_end; /* 1 + the last segment that it held under a former name; 0: none */
 };

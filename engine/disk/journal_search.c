@@ -307,6 +307,7 @@ first_look(struct journal_scan *scan, uint32_t index, char *error)
 	scan->loaded = UINT32_MAX;
 	if (segment->used == 0 || disk->read(disk->self, &place, scan->bytes) < 0)
 		return true;
+	segment->severed = header->magic == JOURNAL_MAGIC && header->size > segment->size;
 	if (header->magic != JOURNAL_MAGIC || header->size > segment->used)
 		return true;
 	place.size = (uint32_t)journal_units(header->size);
@@ -363,6 +364,7 @@ journal_search_last(struct journal_scan *scan, char *error)
 		if (segment->begins && segment->first.segment > last)
 			last = segment->first.segment;
 	}
+	journal_repair_anchor(scan);
 	check(scan->files_count > 0);
 	uint32_t behind = (uint32_t)((last + 1) % scan->files_count);
 	if (JOURNAL_RULE(JOURNAL_BEHIND) && !scan->segments[behind].searched &&

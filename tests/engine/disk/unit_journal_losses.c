@@ -303,10 +303,79 @@ space_comes_after_a_trim_and_a_cut(void)
 	end(0);
 }
 
+static uint8_t *
+bytes_of(const char *name)
+{
+	return rig.disk.files[rig.disk.disk.open(&rig.disk, name)].bytes;
+}
+
+static void
+a_journal_without_an_anchor_opens_on_a_full_disk(void)
+{
+	begin(SEED_FILLS);
+	settle();
+	append_one();
+	rig_crash(&rig);
+	struct disk_fake_file *parity =
+	    &rig.disk.files[rig.disk.disk.open(&rig.disk, "parity-journal")];
+	memset(parity->bytes, 0, DISK_UNIT);
+	parity->held[0] = false;
+	rig.disk.taken -= DISK_UNIT;
+	rig.disk.options.size_max = rig.disk.taken;
+	CU_ASSERT_TRUE_FATAL(rig_start(&rig));
+	CU_ASSERT_TRUE(journal_prepare(rig.journal, rig.error));
+	rig_settle(&rig);
+	CU_ASSERT_EQUAL(rig.disk.unheld, 0);
+	end(0);
+}
+
+/* Blocks of an interrupted snapshot cannot be read at one start, and can at the next. */
+static void
+a_rewind_lowers_the_anchor(void)
+{
+	enum { HIDDEN_AT = 8 * DISK_UNIT };
+	static uint8_t hidden[10 * DISK_UNIT];
+	begin(0);
+	settle();
+	append_one();
+	uint64_t snapshot = rig.durable;
+	for (uint32_t i = 0; i < 11; i++)
+		append_one();
+	rig_crash(&rig);
+	memcpy(hidden, bytes_of("journal-0000") + HIDDEN_AT, sizeof(hidden));
+	memset(bytes_of("journal-0000") + HIDDEN_AT, 0, sizeof(hidden));
+	CU_ASSERT_TRUE(reopen(true, 0) && journal_prepare(rig.journal, rig.error));
+	rig_crash(&rig);
+	memcpy(bytes_of("journal-0000") + HIDDEN_AT, hidden, sizeof(hidden));
+	CU_ASSERT_TRUE(!reopen(false, snapshot) && journal_prepare(rig.journal, rig.error));
+	rig_crash(&rig);
+	CU_ASSERT_FALSE(reopen(false, 0));
+	end(0);
+}
+
+/* A tool knows no owner, and takes the first id that it sees. */
+static void
+a_foreign_anchor_does_not_mislead_a_tool(void)
+{
+	static struct parity_slot anchor = {.head = {.id = 1, .durable = 1000}};
+	begin(0);
+	settle();
+	append_one();
+	rig_crash(&rig);
+	memcpy(bytes_of("parity-journal"), &anchor, parity_slot_seal(&anchor));
+	rig.options.owner.id = 0;
+	CU_ASSERT_TRUE(rig_start(&rig));
+	end(0);
+}
+
 static const struct unit_story stories[] = {
     {"losses are harmless or known", losses_are_harmless_or_known},
     {"a spare segment is not the journal", a_spare_segment_is_not_the_journal},
     {"space comes after a trim and a cut", space_comes_after_a_trim_and_a_cut},
+    {"a journal without an anchor opens on a full disk",
+	a_journal_without_an_anchor_opens_on_a_full_disk},
+    {"a rewind lowers the anchor", a_rewind_lowers_the_anchor},
+    {"a foreign anchor does not mislead a tool", a_foreign_anchor_does_not_mislead_a_tool},
 };
 
 UNIT_MAIN("journal_losses", stories)

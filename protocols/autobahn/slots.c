@@ -76,7 +76,9 @@ has_ticket(struct autobahn *r, uint64_t slot)
 static bool
 is_awaited(const struct autobahn *r, const struct instance *in)
 {
-	replica_set tips = in->slot == r->committed + 1 ? r->lanes.pending : r->lanes.fresh[false];
+	replica_set tips = r->lanes.pending;
+	if (in->slot != r->committed + 1)
+		tips &= r->lanes.fresh[false];
 	if (in->proposal.view != 0 || in->prepared.view != 0 || views_failed(r, in) > 0)
 		return true;
 	return in->ticket_ns != TIME_NEVER && (tips != 0 || in->slot <= r->wanted);

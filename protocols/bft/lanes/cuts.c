@@ -17,7 +17,7 @@ lanes_write(struct lanes *l, bool optimistic, uint8_t *bytes)
 	memcpy(bytes, &l->me->wall_us, sizeof(uint64_t));
 	for (replica_set rest = l->fresh[optimistic]; rest != 0; rest &= rest - 1, tip++) {
 		const struct data_lane *lane = &l->of[set_first(rest)];
-		*tip = (struct lanes_tip){.position = lanes_offer(l, lane, optimistic),
+		*tip = (struct lanes_tip){.position = lanes_tip_of(l, lane, optimistic),
 		    .lane = lane->author,
 		    .timed = l->timed};
 		if (tip->position <= lane->head)

@@ -114,8 +114,10 @@ bool lanes_wish_is_new(const struct lanes *l, const struct message *m);
 void lanes_on_wish(struct lanes *l, const struct message *m);
 /* For one of the `unshown` lanes. */
 void lanes_wish_send(struct lanes *l, struct outbox *out);
-/* The position that a cut of this replica would name. */
+/* The highest position that any leader may name; if `optimistic`, also without a proof. */
 uint64_t lanes_offer(const struct lanes *l, const struct data_lane *lane, bool optimistic);
+/* The position that a cut of this replica would name. */
+uint64_t lanes_tip_of(const struct lanes *l, const struct data_lane *lane, bool optimistic);
 /* Updates the sets of lanes, after any change of this one. */
 void lanes_refresh(struct lanes *l, const struct data_lane *lane);
 

@@ -121,6 +121,7 @@ struct lanes {
 	bool begun;   /* replay is over */
 	bool paused;  /* set by the owner: no batches are made */
 	bool timed;   /* some batch has needed the time; until then clocks do not matter */
+	bool overdue; /* the own lane has long lacked votes, so cuts name its head anyway */
 	bool news;    /* lanes_vouch() may have another answer */
 
 	/* Sets of lanes. */

@@ -9,6 +9,7 @@
 enum {
 	STATE_WAITS = 3,
 	STARVED_TICKS = 2 * LANES_TICKS,
+	OVERDUE_TICKS = 8 * LANES_TICKS,
 	REPEAT_TICKS = 4,		/* between two votes for a lane that has just stopped */
 	FORGET_TICKS = 2 * LANES_TICKS, /* until votes that have led nowhere must be repeated */
 };
@@ -108,6 +109,10 @@ lanes_tick(struct lanes *l, struct outbox *out)
 	l->tick_ns = l->me->now_ns + l->me->config.view_timeout_ns / LANES_TICKS;
 	for (uint32_t i = 0; i < l->n; i++)
 		lane_tick(l, &l->of[i]);
+	if (l->overdue != (own->stuck_ticks > OVERDUE_TICKS)) {
+		l->overdue = !l->overdue;
+		lanes_refresh(l, own);
+	}
 	if (is_forked(l, own) && !set_has(own->resetters, own->author) && RULE(LANES_NO_RESET))
 		l->unshown |= replica_bit(own->author);
 	state_fetch(l, out);

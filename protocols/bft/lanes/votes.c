@@ -22,6 +22,17 @@ lanes_offer(const struct lanes *l, const struct data_lane *lane, bool optimistic
 	return optimistic && lane->dissenters == 0 ? lane->head : lane->proven;
 }
 
+/*
+ * A replica that fetches a state votes for no batch. If a faulty one withholds its votes, too, only
+ * its own lane is served, and may keep the laggard behind. A leader can supply its own tip, though.
+ */
+uint64_t
+lanes_tip_of(const struct lanes *l, const struct data_lane *lane, bool optimistic)
+{
+	bool insists = l->overdue && lane->author == l->me->config.self;
+	return lanes_offer(l, lane, optimistic || insists);
+}
+
 static void
 set_put(replica_set *set, uint16_t member, bool present)
 {
@@ -31,9 +42,8 @@ set_put(replica_set *set, uint16_t member, bool present)
 void
 lanes_refresh(struct lanes *l, const struct data_lane *lane)
 {
-	uint64_t proven = lanes_offer(l, lane, false);
-	set_put(&l->pending, lane->author, proven > lane->committed);
-	set_put(&l->fresh[false], lane->author, proven > lane->proposed);
+	set_put(&l->pending, lane->author, lanes_offer(l, lane, false) > lane->committed);
+	set_put(&l->fresh[false], lane->author, lanes_tip_of(l, lane, false) > lane->proposed);
 	set_put(&l->fresh[true], lane->author, lanes_offer(l, lane, true) > lane->proposed);
 	for (uint32_t i = 0; i < LANES_POLLS; i++)
 		l->news |= l->polls[i].open;

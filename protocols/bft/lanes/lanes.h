@@ -121,12 +121,12 @@ struct lanes {
 	bool begun;   /* replay is over */
 	bool paused;  /* set by the owner: no batches are made */
 	bool timed;   /* some batch has needed the time; until then clocks do not matter */
-	bool overdue; /* the own lane has long lacked votes, so cuts name its head anyway */
+	bool overdue; /* the own lane has long lacked votes, so f + 1 suffice for a cut */
 	bool news;    /* lanes_vouch() may have another answer */
 
 	/* Sets of lanes. */
 	replica_set pending;  /* a proven tip is not committed: consensus has work */
-	replica_set fresh[2]; /* a tip is in no cut under way: a proven one, and any */
+	replica_set fresh[2]; /* a tip is in no cut under way: a proven or overdue one; any */
 	replica_set unvoted;  /* a VOTE is owed */
 	replica_set unshown;  /* the wish to reset is to be sent */
 	replica_set missing;  /* the cut that is being ordered lacks a batch */

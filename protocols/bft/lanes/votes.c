@@ -24,13 +24,20 @@ lanes_offer(const struct lanes *l, const struct data_lane *lane, bool optimistic
 
 /*
  * A replica that fetches a state votes for no batch. If a faulty one withholds its votes, too, only
- * its own lane is served, and may keep the laggard behind. A leader can supply its own tip, though.
+ * its own lane is served, and may keep the laggard behind. The other correct replicas are at least
+ * f + 1, and a leader can supply its own batches. With fewer votes, its link may be losing them.
  */
 uint64_t
 lanes_tip_of(const struct lanes *l, const struct data_lane *lane, bool optimistic)
 {
+	uint64_t offered = lanes_offer(l, lane, optimistic);
 	bool insists = l->overdue && lane->author == l->me->config.self;
-	return lanes_offer(l, lane, optimistic || insists);
+	for (uint64_t position = lane->head; insists && position > offered; position--) {
+		replica_set voters = place_at(l, lane, position)->voters;
+		if (set_count(voters) >= quorum_weak(l->me->config.faults))
+			return position;
+	}
+	return offered;
 }
 
 static void

@@ -138,7 +138,8 @@ harm(bool settled)
 			file->size = at;
 			file->used = file->used < at ? file->used : at;
 		} else {
-			memset(file->bytes + at, 0, draw(2) == 0 ? file->size - at : 9 * DISK_UNIT);
+			memset(
+			    file->bytes + at, 0, draw(2) == 0 ? file->size - at : 9UL * DISK_UNIT);
 		}
 	}
 }

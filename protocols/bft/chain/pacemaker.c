@@ -96,7 +96,10 @@ view_is_viable(const struct chain *r, uint64_t view)
 	/* No view can wait for a write that outlasts the longest timeout. */
 	writing &= ~column_at_least(COLUMN(r->heartbeat.disk_ns, given_up.count),
 	    r->me.config.view_timeout_ns << BACKOFF_DOUBLINGS_MAX);
-	needed &= ~writing | left;
+	/* A censor can take all the room that the commits make, unless a laggard gets its turn. */
+	replica_set catching_up =
+	    r->passes > STARVED_ROTATIONS ? r->heartbeat.alive & r->heartbeat.fetching : 0;
+	needed &= ~(writing | catching_up) | left;
 	return heartbeat_view_is_viable(&r->heartbeat, needed, left);
 }
 

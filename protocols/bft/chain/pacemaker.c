@@ -100,6 +100,9 @@ view_is_viable(const struct chain *r, uint64_t view)
 	replica_set catching_up =
 	    r->passes > STARVED_ROTATIONS ? r->heartbeat.alive & r->heartbeat.fetching : 0;
 	needed &= ~(writing | catching_up) | left;
+	/* Nor is a laggard's vote worth waiting for if the next view can do without it. */
+	if (quorum_count(r->heartbeat.alive & ~r->heartbeat.fetching) >= r->me.quorum)
+		left |= r->heartbeat.fetching;
 	return heartbeat_view_is_viable(&r->heartbeat, needed, left);
 }
 

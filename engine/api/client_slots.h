@@ -248,8 +248,11 @@ client_slots_again(struct client_slots *c, uint32_t index, uint64_t now_ns)
 	uint64_t most_ns = c->config.retry_ns << CLIENT_DOUBLINGS_USUAL;
 	most_ns = most_ns > patience_ns ? most_ns : patience_ns;
 	interval_ns = interval_ns < most_ns ? interval_ns : most_ns;
-	/* Jitter, or slots that began together would overflow the same queue at every try. */
-	if (o->tries == CLIENT_DOUBLINGS_MAX)
+	/*
+	 * Jitter, or slots that began together would overflow the same queue at every try. Long
+	 * requests overflow the few buffers for reassembly much sooner.
+	 */
+	if (o->tries == CLIENT_DOUBLINGS_MAX || o->op_size > ENVELOPE_SIZE_MIN)
 		interval_ns -=
 		    random_mix(now_ns + client_slots_number(c, index)) % (interval_ns / 4);
 	wheel_arm(&c->wheel, index, now_ns + interval_ns);

@@ -102,7 +102,7 @@ view_is_viable(const struct chain *r, uint64_t view)
 	needed &= ~(writing | catching_up) | left;
 	/* Nor is a laggard's vote worth waiting for if the next view can do without it. */
 	if (quorum_count(r->heartbeat.alive & ~r->heartbeat.fetching) >= r->me.quorum)
-		left |= r->heartbeat.fetching;
+		left |= r->heartbeat.fetching & ~catching_up;
 	return heartbeat_view_is_viable(&r->heartbeat, needed, left);
 }
 

@@ -41,6 +41,7 @@ enum journal_task {
 	JOURNAL_TASK_FILL,
 	JOURNAL_TASK_ALLOCATE,
 	JOURNAL_TASK_ALLOCATE_SLOTS,
+	JOURNAL_TASK_ALLOCATE_ANCHOR,
 	JOURNAL_TASK_RELEASE,
 	JOURNAL_TASK_RELEASE_SLOTS,
 	JOURNAL_TASK_EXCHANGE,
@@ -57,11 +58,12 @@ struct journal_space {
 	bool starved;	      /* a small one has failed too */
 	bool paused;	      /* none is tried before journal_retry() */
 	bool exchange_failed; /* the file system cannot do it */
+	bool anchor_lacks_space;
 	enum journal_task task;
 	_Atomic int result; /* the disk's */
 	uint64_t segment;   /* the one that the task is for */
 	uint64_t end;	    /* the task's new bound; for an exchange, the other segment */
-	uint64_t anchored;  /* the block that the anchor states; UINT64_MAX: it has no space */
+	uint64_t anchored;  /* the block that the anchor states */
 	uint64_t reserve;   /* as given to journal_reserve() */
 	uint64_t spare;
 	uint64_t segment_size_wanted;

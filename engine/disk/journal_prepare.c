@@ -46,16 +46,19 @@ parity_provide(struct journal *j)
 	    parity_file_size(j->segments_count, j->segment_size), &scan->parity_file);
 	uint64_t block = scan->gaps > 0 ? j->done : journal_anchor_due(j);
 	block += block == 0; /* every journal began with block 1 */
-	/* Only a rewind ends an intact chain below its anchor. */
-	bool rewound = scan->gaps == 0 && scan->anchored > j->done;
-	j->space.anchored = scan->anchored > block && !rewound ? scan->anchored : block;
+	/* Only a rewind ends a chain below its anchor. */
+	bool rewound = scan->anchored > j->done;
+	/* An intact journal needs no write, which a full copy-on-write disk would refuse. */
+	bool holds = scan->anchored > block || (scan->gaps == 0 && scan->anchored != 0);
+	j->space.anchored = holds && !rewound ? scan->anchored : block;
 	if (result < 0 || j->space.anchored == scan->anchored)
 		return result;
 	scan->slot->head = (struct parity_head){.id = j->id, .durable = block};
 	result = slot_put(scan, 0, scan->slot);
-	/* Older releases left no space for it. Without one, a start only suspects more. */
+	/* Older releases left no space for it. It is written once there is some. */
 	if (result == -ENOSPC && scan->anchored == 0 && scan->gaps == 0) {
-		j->space.anchored = UINT64_MAX;
+		j->space.anchored = 0;
+		j->space.anchor_lacks_space = true;
 		return 0;
 	}
 	return result;

@@ -356,10 +356,14 @@ bool
 journal_search_last(struct journal_scan *scan, char *error)
 {
 	uint64_t last = 0;
+	/* A tool takes the first id that it sees, which must not be a foreign parity file's. */
+	for (uint32_t i = 0; i < scan->files_count; i++) {
+		if (!first_look(scan, i, error))
+			return false;
+	}
 	for (uint32_t i = 0; i < scan->files_count; i++) {
 		const struct journal_segment *segment = &scan->segments[i];
-		if (!first_look(scan, i, error) ||
-		    (!segment->begins && !segment_search(scan, i, error)))
+		if (!segment->begins && !segment_search(scan, i, error))
 			return false;
 		if (segment->begins && segment->first.segment > last)
 			last = segment->first.segment;

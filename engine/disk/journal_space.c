@@ -132,6 +132,12 @@ allocation_start(struct journal *j)
 	}
 	if (s->paused)
 		return false;
+	if (s->anchor_lacks_space) {
+		task_start(j, JOURNAL_TASK_ALLOCATE_ANCHOR, lack.segment,
+		    (struct disk_write){
+			.action = DISK_ALLOCATE, .place = {0, DISK_UNIT, j->parity->file}});
+		return true;
+	}
 	struct journal_file *file = journal_file(j, lack.segment);
 	uint64_t end = s->scarce
 			   ? file->held + FILL_SIZE
@@ -213,7 +219,7 @@ static bool
 anchoring_start(struct journal *j)
 {
 	uint64_t block = journal_anchor_due(j);
-	if (j->parity == NULL || j->space.anchored >= block)
+	if (j->parity == NULL || j->space.anchored >= block || j->space.anchor_lacks_space)
 		return false;
 	struct parity_slot *anchor = &j->parity->anchor;
 	anchor->head = (struct parity_head){.id = j->id, .durable = block};
@@ -323,6 +329,10 @@ success_note(struct journal *j)
 	case JOURNAL_TASK_ALLOCATE_SLOTS:
 		file->slots = parity_stripes(s->end);
 		break;
+	case JOURNAL_TASK_ALLOCATE_ANCHOR:
+		s->anchor_lacks_space = false;
+		s->untidy = true;
+		break;
 	case JOURNAL_TASK_RELEASE:
 		file->extent = s->end;
 		break;
@@ -349,12 +359,14 @@ task_land(struct journal *j)
 	if (result == DISK_PENDING &&
 	    (s->task != JOURNAL_TASK_FILL || JOURNAL_RULE(JOURNAL_FILLED)))
 		return false;
+	bool allocates = s->task == JOURNAL_TASK_ALLOCATE ||
+			 s->task == JOURNAL_TASK_ALLOCATE_SLOTS ||
+			 s->task == JOURNAL_TASK_ALLOCATE_ANCHOR;
 	if (result >= 0) {
 		success_note(j);
 	} else if (s->task == JOURNAL_TASK_EXCHANGE && result == -EOPNOTSUPP) {
 		s->exchange_failed = true;
-	} else if (result == -ENOSPC &&
-		   (s->task == JOURNAL_TASK_ALLOCATE || s->task == JOURNAL_TASK_ALLOCATE_SLOTS)) {
+	} else if (result == -ENOSPC && allocates) {
 		/* A large allocation may fail where small ones succeed. */
 		s->starved = s->paused = s->scarce;
 		s->scarce = true;

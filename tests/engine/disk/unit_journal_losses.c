@@ -8,6 +8,8 @@
 
 #include "engine/disk/journal_inner.h"
 
+#include <errno.h>
+
 enum { SEEDS = 1000, LIVES = 14, SEED_FILLS = 2, SPARE_STEP = 32 << 10 };
 
 static struct journal_rig rig;
@@ -260,28 +262,55 @@ append_one(void)
 	rig_settle(&rig);
 }
 
-/* The first segment stays in place as the spare, the next two are released, the last is lost. */
+/* The first segment stays in place as the spare, and the next two are released. */
+static void
+crash_beside_a_spare(bool loaded)
+{
+	settle();
+	journal_reserve(rig.journal, 0, SPARE_STEP);
+	/* Under load, the live segment has no parity yet. */
+	rig.disk.disk.quiet = loaded ? UINT32_MAX : 0;
+	while (journal_room(rig.journal) > rig_shape.segment_size - UINT64_C(4) * DISK_UNIT)
+		append_one();
+	trim(0);
+	for (uint32_t i = 0; i < 4; i++)
+		append_one();
+	rig_crash(&rig);
+}
+
 static void
 a_spare_segment_is_not_the_journal(void)
 {
 	for (uint64_t keeps_parity = 0; keeps_parity < 2; keeps_parity++) {
 		begin(SEED_FILLS);
-		settle();
-		journal_reserve(rig.journal, 0, SPARE_STEP);
-		/* Under load, the live segment has no parity yet. */
-		rig.disk.disk.quiet = keeps_parity ? UINT32_MAX : 0;
-		while (journal_room(rig.journal) > rig_shape.segment_size - UINT64_C(4) * DISK_UNIT)
-			append_one();
-		trim(0);
-		for (uint32_t i = 0; i < 4; i++)
-			append_one();
-		rig_crash(&rig);
+		crash_beside_a_spare(keeps_parity);
 		disk_fake_remove(&rig.disk, "journal-0003");
 		if (!keeps_parity)
 			disk_fake_remove(&rig.disk, "parity-journal");
 		CU_ASSERT_FALSE(rig_start(&rig));
 		end(keeps_parity);
 	}
+}
+
+static void
+a_file_that_ends_in_its_first_block_is_lost(void)
+{
+	uint32_t severed = 0;
+	for (uint64_t seed = 0; seed < 200; seed++) {
+		begin(4 * seed + SEED_FILLS);
+		crash_beside_a_spare(false);
+		disk_fake_remove(&rig.disk, "parity-journal");
+		int number = rig.disk.disk.open(&rig.disk, "journal-0003");
+		struct disk_fake_file *live = &rig.disk.files[number];
+		const struct journal_header *first = (const void *)live->bytes;
+		if (first->size > DISK_UNIT) {
+			live->size = live->used = DISK_UNIT;
+			CU_ASSERT_FALSE(rig_start(&rig));
+			severed++;
+		}
+		end(seed);
+	}
+	CU_ASSERT_TRUE(severed > 0);
 }
 
 /* The next file needs space while a free one may not be released yet. */
@@ -310,8 +339,9 @@ bytes_of(const char *name)
 	return rig.disk.files[rig.disk.disk.open(&rig.disk, name)].bytes;
 }
 
+/* As an earlier release leaves it. */
 static void
-a_journal_without_an_anchor_opens_on_a_full_disk(void)
+start_unanchored_on_a_full_disk(void)
 {
 	begin(SEED_FILLS);
 	settle();
@@ -327,6 +357,44 @@ a_journal_without_an_anchor_opens_on_a_full_disk(void)
 	CU_ASSERT_TRUE(journal_prepare(rig.journal, rig.error));
 	rig_settle(&rig);
 	CU_ASSERT_EQUAL(rig.disk.unheld, 0);
+}
+
+static void
+the_anchor_waits_for_space(void)
+{
+	start_unanchored_on_a_full_disk();
+	rig.disk.options.size_max = 0;
+	journal_retry(rig.journal);
+	crash_beside_a_spare(true);
+	memset(bytes_of("journal-0003"), 0, rig_shape.segment_size);
+	CU_ASSERT_FALSE(rig_start(&rig));
+	end(0);
+}
+
+static int
+put_without_space(void *self, const struct disk_place *place, const void *bytes)
+{
+	(void)self;
+	(void)place;
+	(void)bytes;
+	return -ENOSPC;
+}
+
+/* A full copy-on-write disk refuses even to overwrite. */
+static void
+an_intact_journal_starts_without_a_write(void)
+{
+	begin(SEED_FILLS);
+	settle();
+	for (uint32_t i = 0; i < 5; i++)
+		append_one();
+	trim(1);
+	append_one();
+	settle();
+	journal_close(rig.journal);
+	rig.disk.disk.put = put_without_space;
+	CU_ASSERT_TRUE_FATAL(rig_start(&rig));
+	CU_ASSERT_TRUE(journal_prepare(rig.journal, rig.error));
 	end(0);
 }
 
@@ -354,16 +422,64 @@ a_rewind_lowers_the_anchor(void)
 	end(0);
 }
 
-/* A tool knows no owner, and takes the first id that it sees. */
+/* The same, but blocks before the snapshot stay unreadable. */
 static void
-a_foreign_anchor_does_not_mislead_a_tool(void)
+a_rewind_lowers_the_anchor_behind_a_gap(void)
 {
-	static struct parity_slot anchor = {.head = {.id = 1, .durable = 1000}};
+	enum { HIDDEN_AT = 2 * DISK_UNIT };
+	static uint8_t hidden[10 * DISK_UNIT];
 	begin(0);
+	settle();
+	rig.options.fallback.segment_size_min = 0;
+	while (rig.journal->next.offset < UINT64_C(20) * DISK_UNIT)
+		append_one();
+	uint64_t snapshot = rig.durable;
+	for (uint32_t i = 0; i < 14; i++)
+		append_one();
+	rig_crash(&rig);
+	memset(bytes_of("journal-0000") + HIDDEN_AT, 0, sizeof(hidden));
+	memcpy(hidden, bytes_of("journal-0001") + HIDDEN_AT, sizeof(hidden));
+	memset(bytes_of("journal-0001") + HIDDEN_AT, 0, sizeof(hidden));
+	CU_ASSERT_TRUE(reopen(true, 0) && journal_prepare(rig.journal, rig.error));
+	rig_crash(&rig);
+	memcpy(bytes_of("journal-0001") + HIDDEN_AT, hidden, sizeof(hidden));
+	CU_ASSERT_TRUE(reopen(true, 0) && journal_rewind(rig.journal, snapshot, rig.error));
+	CU_ASSERT_TRUE(journal_prepare(rig.journal, rig.error));
+	rig_crash(&rig);
+	CU_ASSERT_TRUE(reopen(true, 0) && journal_sound_from(rig.journal) <= snapshot);
+	end(0);
+}
+
+/* A tool knows no owner, and takes the first id that it sees. Here the first file is free. */
+static void
+a_foreign_parity_file_does_not_mislead_a_tool(void)
+{
+	static uint8_t foreign[256 << 10];
+	uint64_t size = parity_file_size(rig_shape.segments_count, rig_shape.segment_size);
+	CU_ASSERT_TRUE_FATAL(size <= sizeof(foreign));
+	begin(0);
+	rig_crash(&rig);
+	rig.options.owner.id = 99;
+	CU_ASSERT_TRUE_FATAL(
+	    journal_create(&rig.options, &rig_shape, rig.error) && rig_start(&rig));
 	settle();
 	append_one();
 	rig_crash(&rig);
-	memcpy(bytes_of("parity-journal"), &anchor, parity_slot_seal(&anchor));
+	memcpy(foreign, bytes_of("parity-journal"), size);
+	end(0);
+
+	begin(0);
+	settle();
+	append_one();
+	cut();
+	settle();
+	append_one();
+	trim(1);
+	append_one();
+	append_one();
+	settle();
+	rig_crash(&rig);
+	memcpy(bytes_of("parity-journal"), foreign, size);
 	rig.options.owner.id = 0;
 	CU_ASSERT_TRUE(rig_start(&rig));
 	end(0);
@@ -372,11 +488,14 @@ a_foreign_anchor_does_not_mislead_a_tool(void)
 static const struct unit_story stories[] = {
     {"losses are harmless or known", losses_are_harmless_or_known},
     {"a spare segment is not the journal", a_spare_segment_is_not_the_journal},
+    {"a file that ends in its first block is lost", a_file_that_ends_in_its_first_block_is_lost},
     {"space comes after a trim and a cut", space_comes_after_a_trim_and_a_cut},
-    {"a journal without an anchor opens on a full disk",
-	a_journal_without_an_anchor_opens_on_a_full_disk},
+    {"the anchor waits for space", the_anchor_waits_for_space},
+    {"an intact journal starts without a write", an_intact_journal_starts_without_a_write},
     {"a rewind lowers the anchor", a_rewind_lowers_the_anchor},
-    {"a foreign anchor does not mislead a tool", a_foreign_anchor_does_not_mislead_a_tool},
+    {"a rewind lowers the anchor behind a gap", a_rewind_lowers_the_anchor_behind_a_gap},
+    {"a foreign parity file does not mislead a tool",
+	a_foreign_parity_file_does_not_mislead_a_tool},
 };
 
 UNIT_MAIN("journal_losses", stories)

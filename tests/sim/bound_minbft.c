@@ -7,7 +7,8 @@
 #include "protocols/minbft/replica.h"
 #include "swarm_drawer.h"
 
-enum { VIEWS_UNSLOWED = 96 }; /* without a checkpoint: docs/protocols/minbft.md */
+/* Views without a checkpoint, after which the wait may grow: docs/protocols/minbft.md. */
+enum { VIEWS_UNSLOWED = 96, VIEWS_UNSLOWED_BY_LIARS = 32 };
 
 /* A VIEW-CHANGE closes its sender's log, even a liar's: all readers find the same end for good. */
 static void
@@ -162,6 +163,21 @@ lemmas_judge(struct sim_node *node, const struct minbft *r)
 		times_judge(node, r);
 }
 
+/* Counter values are finite, so each further view waits as long as all before it. */
+static void
+wait_excuse(struct sim *sim, const struct minbft *r)
+{
+	uint32_t views = r->views_failed + sim->options.faults;
+	uint64_t timeouts = 0;
+	if (r->views_failed > VIEWS_UNSLOWED)
+		timeouts = UINT64_C(4) << min_u32(views - VIEWS_UNSLOWED, 16);
+	/* A lying primary that answers probes gets its whole view, which doubles more slowly. */
+	if (r->views_failed > VIEWS_UNSLOWED_BY_LIARS)
+		timeouts = max_u64(timeouts, (uint64_t)set_count(sim->liars) << min_u32(
+						 (views - VIEWS_UNSLOWED_BY_LIARS) / 2, 16));
+	sim->service.excused = max_u64(sim->service.excused, timeouts);
+}
+
 /* It may be the only correct replica that has an accepted batch, which every later view needs. */
 void
 state_minbft(struct sim_node *node, uint16_t instance, bool opened)
@@ -173,12 +189,8 @@ state_minbft(struct sim_node *node, uint16_t instance, bool opened)
 	if (node->amnesias > 0 && r->said.counter > 0)
 		sim_fail(node->sim, "two votes: replica %u uses its counter's values again",
 		    node->index);
-	/* Counter values are finite, so each further view waits as long as all before it. */
-	if (node->sim->config->search && r->views_failed > VIEWS_UNSLOWED &&
-	    node->sim->now_ns <= node->sim->around.horizon_ns)
-		node->sim->service.excused = max_u64(node->sim->service.excused,
-		    UINT64_C(4) << min_u32(
-			r->views_failed - VIEWS_UNSLOWED + node->sim->options.faults, 16));
+	if (node->sim->config->search && node->sim->now_ns <= node->sim->around.horizon_ns)
+		wait_excuse(node->sim, r);
 	for (uint64_t seq = r->executed + 1; seq <= own->slot && !r->silent; seq++) {
 		const uint8_t *digest32 = minbft_log_digest(r, own->view, seq);
 		struct slot *s = minbft_log_find(r, seq);

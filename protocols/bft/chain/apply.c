@@ -5,6 +5,14 @@
  */
 #include "protocols/bft/chain/replica.h"
 
+/* A commit can bring the blocks of a whole rotation, of which only one was needed. */
+uint64_t
+apply_slack(const struct chain *r)
+{
+	uint32_t rotation = min_u32(r->me.config.replicas_count - 1u, CHAIN_EMPTY_MAX);
+	return max_u64(r->interval + 1, rotation) - 1;
+}
+
 /*
  * Siblings follow whatever is delivered here, with empty blocks where they have
  * nothing else. And what stands on the block that is needed can be committed with
@@ -12,7 +20,7 @@
  * those were delivered at once, two idle instances would chase each other without
  * end, each one's surplus being what the other has to reach. So while no request
  * waits, empty blocks at the end do: until the siblings' frontier has come there, or
- * there are more of them than a checkpoint's interval. Replicas may differ on whether a
+ * there are more of them than apply_slack(). Replicas may differ on whether a
  * request waits, so each follows its peers, too: one that went ahead alone would give up
  * views in the siblings, where nobody else has a reason to propose.
  *
@@ -24,7 +32,7 @@ apply_due(const struct chain *r)
 {
 	bool replays_for_reads = r->nonce == 0 && replies_wait_for_disk(r);
 	bool idle = has_siblings(r) && r->requests.pool.unordered == 0 && !replays_for_reads;
-	uint64_t slack = idle ? r->interval : 0;
+	uint64_t slack = idle ? apply_slack(r) : 0;
 	uint64_t due = r->committed > slack ? r->committed - slack : 0;
 	due = r->asked > due ? r->asked : due;
 	due = r->followed > due ? r->followed : due;

@@ -84,9 +84,9 @@ recover_is_done(struct chain *r, struct outbox *out)
 		return false;
 	if (has_lanes(r) && !has_batches(r))
 		return false;
-	/* With siblings, the last K empty blocks may stay unexecuted. */
+	/* With siblings, the last empty blocks may stay unexecuted. */
 	uint64_t decided = has_lanes(r) ? r->lanes.end.seq : r->decided.height;
-	uint64_t slack = has_siblings(r) ? min_u64(decided, r->interval) : 0;
+	uint64_t slack = has_siblings(r) ? min_u64(decided, apply_slack(r)) : 0;
 	if (!checkpoints_recovered(&r->checkpoints, decided - slack))
 		return false;
 	/* The former life may have known more commits. Waiting for those could last while idle. */

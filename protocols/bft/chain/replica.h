@@ -692,6 +692,8 @@ void laggards_judge_tenure(struct chain *r, struct outbox *out);
 /* ---- apply.c --------------------------------------------------------------- */
 
 void apply_deliver(struct chain *r, struct outbox *out);
+/* How many committed empty blocks an idle instance may hold back. */
+uint64_t apply_slack(const struct chain *r);
 /* The height up to which committed blocks are delivered: see apply.c. */
 uint64_t apply_due(const struct chain *r);
 bool apply_ready(const struct chain *r);

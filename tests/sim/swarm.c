@@ -22,6 +22,7 @@ enum {
 	LEAP_HOPS = 12,	       /* between two leaps: enough for a view change */
 	FETCHING_ROUNDS = 6,   /* of 20 timeouts, in which a leader may keep fetching states */
 	PACED_SLOTS = 4,       /* in a view timeout, at least: see apply_pace_charge() */
+	TRANSFER_TRIPS = 16,   /* that are allowed on top of ADAPT_TIMEOUTS */
 	ADAPT_TIMEOUTS = 1000, /* in which a cluster must adapt to a slow network */
 	CONFINED_TIMEOUTS = 20,
 	SPEED_ROUNDS = 20,
@@ -660,7 +661,14 @@ static uint64_t
 adapt_timeouts(const struct sim *sim)
 {
 	uint64_t liars = set_count(sim->liars & set_below(sim->replicas_count));
-	return (1 + liars) * ADAPT_TIMEOUTS + sim->service.excused + sim->config->grace;
+	uint64_t timeouts = (1 + liars) * ADAPT_TIMEOUTS + sim->service.excused;
+	/* A quorum may need a laggard, whose transfer takes many round trips. */
+	for (uint32_t i = 0; i < sim->active_count; i++) {
+		const struct fault *f = &sim->schedule.list[sim->active[i]];
+		if (f->kind == FAULT_SLOW && f->type == MESSAGE_BLOCKS)
+			timeouts += TRANSFER_TRIPS * f->amount / sim->options.view_timeout_ns;
+	}
+	return timeouts + sim->config->grace;
 }
 
 /* False: the time is up first. */

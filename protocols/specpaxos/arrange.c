@@ -83,22 +83,38 @@ last_shared(struct vr *r, struct range range)
 	return shared;
 }
 
+/* Each retry is executed in vain and so leaves the pool, but must not restart the view's timer. */
+static void
+displaced_time(struct vr *r, const struct message_header *h)
+{
+	struct displaced_request *last = &specpaxos_of(r)->last_displaced;
+	if (last->view != r->me.view || last->sender != h->sender || last->seq != h->seq)
+		*last = (struct displaced_request){r->me.view, h->seq, r->me.now_ns, h->sender};
+	else if (requests_pending(&r->requests, h->sender) != NULL)
+		r->requests.head_ns = min_u64(r->requests.head_ns, last->since_ns);
+}
+
 /*
  * The first request that a no-op displaces waits in the pool, as if its client had sent it here:
  * the leader hears of it, and the view's timer runs. Retries would not do, for one that the
- * sequencer's copy has overtaken counts as executed.
+ * sequencer's copy has overtaken counts as executed. While clients retry, the same goes for one
+ * that the leader has passed over, below slot `kept`.
  */
 static void
-displaced_keep(struct vr *r, const struct range *range, struct outbox *out)
+displaced_keep(struct vr *r, struct range range, uint64_t kept, struct outbox *out)
 {
-	for (uint64_t seq = range->first; seq <= min_u64(range->end, r->log.last); seq++) {
+	bool retried = r->me.now_ns - r->request_ns < r->me.config.view_timeout_ns;
+	for (uint64_t seq = range.first; seq < kept; seq++) {
 		uint32_t size;
 		const uint8_t *batch = log_read(&r->log, seq, &size);
 		struct batch_cursor cursor = batch_cursor(batch, size);
 		struct message request;
-		if (is_given_up(r, range, seq) && !batch_cursor_done(&cursor) &&
-		    batch_next(&cursor, &r->me.scope, &request)) {
+		if (batch_cursor_done(&cursor) || !batch_next(&cursor, &r->me.scope, &request))
+			continue;
+		if (is_given_up(r, &range, seq) ||
+		    (retried && !range_has(r, &range, request.header))) {
 			requests_take(&r->requests, &request, vr_orderer(r), out);
+			displaced_time(r, request.header);
 			return;
 		}
 	}
@@ -127,7 +143,7 @@ entries_adopt(struct vr *r, uint64_t end, struct outbox *out)
 		uint64_t to = end;
 		if (r->apply.delivered >= first && !r->apply.moving)
 			sequenced_undo(r, out);
-		displaced_keep(r, &range, out);
+		displaced_keep(r, range, from, out);
 		for (; from <= last && vr_log_fits(r, to + 1); from++) {
 			uint32_t size;
 			const uint8_t *batch = log_read(&r->log, from, &size);

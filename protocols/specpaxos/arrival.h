@@ -40,6 +40,14 @@ struct arrival_checkpoint {
 	uint64_t hash;
 };
 
+/* A request that a follower has had to undo, and since when it has waited in that view. */
+struct displaced_request {
+	uint64_t view;
+	uint64_t seq;
+	uint64_t since_ns;
+	uint16_t sender;
+};
+
 struct specpaxos {
 	struct sequenced sequenced;
 	bool speculative; /* false in Fast Paxos */
@@ -57,10 +65,11 @@ struct specpaxos {
 	uint64_t mark;	    /* the leader: where its log ended a tick ago */
 	uint8_t *kept;	    /* with a journal: room for a record */
 	uint32_t kept_size;
-	uint64_t hashed;		 /* the checkpoint whose hash the journal has */
-	uint64_t fetching_hash;		 /* of the log up to the state that is on its way */
-	uint64_t arranged;		 /* slots that had another request than the leader's log */
-	uint64_t displaced;		 /* requests that the leader did not have */
+	uint64_t hashed;	/* the checkpoint whose hash the journal has */
+	uint64_t fetching_hash; /* of the log up to the state that is on its way */
+	uint64_t arranged;	/* slots that had another request than the leader's log */
+	uint64_t displaced;	/* requests that the leader did not have */
+	struct displaced_request last_displaced;
 	uint64_t ends[BFT_REPLICAS_MAX]; /* the leader: where each follower's log ends */
 };
 

@@ -402,7 +402,7 @@ gap_needs_state(const struct vr *r)
 	/* The gap may also be in the log with which the view began. */
 	uint64_t since_ns = r->active ? r->progress_ns : r->change_ns;
 	return r->me.config.instances_count > 1 && (r->active || r->take.active) && !vr_leads(r) &&
-	       !r->apply.moving && r->decided > r->log.committed &&
+	       !r->apply.moving && (!r->active || r->decided > r->log.committed) &&
 	       r->me.now_ns - since_ns > wait_ns;
 }
 

@@ -242,7 +242,10 @@ void lanes_commit(struct lanes *l, struct lanes_cut cut);
 
 /* For how many ticks the oldest proven tip has waited for its commit. */
 uint32_t lanes_waited_ticks(const struct lanes *l);
-/* Has a proven tip waited for two view timeouts? Then other commits are no sign of progress. */
+/*
+ * Has a proven tip waited for two view timeouts, or is the own one overdue and fit to be proposed?
+ * Then other commits are no sign of progress.
+ */
 bool lanes_are_starved(const struct lanes *l);
 
 /* Is it well formed? All other functions require that. */

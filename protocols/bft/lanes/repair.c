@@ -47,7 +47,9 @@ lanes_waited_ticks(const struct lanes *l)
 bool
 lanes_are_starved(const struct lanes *l)
 {
-	return lanes_waited_ticks(l) > STARVED_TICKS;
+	const struct data_lane *own = &l->of[l->me->config.self];
+	return lanes_waited_ticks(l) > STARVED_TICKS ||
+	       (l->overdue && lanes_tip_of(l, own, false) > own->committed);
 }
 
 static void

@@ -193,6 +193,25 @@ laggard_hinder(struct drawer *d, replica_set laggard, uint64_t timeouts)
 		   .amount = timeouts * d->timeout_ns});
 }
 
+/* Liars that vote only in their own views make all others depend on the laggard. */
+static void
+censor_add(struct drawer *d, replica_set client)
+{
+	if (chance(d, 60)) {
+		link_add(d, FAULT_CENSOR, d->liars, client, 1000);
+		return;
+	}
+	lasting_add(d, (struct fault){.kind = FAULT_BLACK_HOLE,
+			   .type = MESSAGE_REQUEST,
+			   .from = d->all,
+			   .to = d->liars,
+			   .amount = set_lower(client)});
+	add(d, (struct fault){.kind = FAULT_UNHEARD,
+		   .type = d->model->leader_type,
+		   .from = d->replicas & ~d->liars,
+		   .to = d->liars});
+}
+
 void
 search_fairness_ending(struct drawer *d, bool liars_go_on)
 {
@@ -228,7 +247,7 @@ search_fairness_ending(struct drawer *d, bool liars_go_on)
 		return;
 	}
 	if (shields && chance(d, 70))
-		link_add(d, FAULT_CENSOR, d->liars, client, 1000);
+		censor_add(d, client);
 	else if (lies)
 		liars_draw(d, client);
 	if (d->clients_lie && !alone && chance(d, 70))

@@ -45,7 +45,9 @@ static struct play {
 	uint64_t pace_ns;    /* between two rounds of requests */
 	uint64_t round_ns;   /* the time of the next round */
 	uint64_t drained_ns; /* messages and writes that faults have delayed are through by then */
-	uint64_t leaped_ns;  /* when clocks last leapt; 0: never */
+	uint64_t leaped_ns;  /* when clocks last leapt */
+	replica_set
+	    prolonged;	     /* replicas whose disks were writing then, or at a leap just before */
 	replica_set cut_off; /* replicas that clients will never reach again, mask */
 	replica_set slow;    /* replicas whose disks stay slow, mask */
 	bool distant;	     /* some links stay slow, so speed is not judged */
@@ -438,7 +440,8 @@ lasting_admit(struct sim *sim, const struct fault *f)
 	sim->steps.lost |= replica;
 	sim->service.impaired |= node & (replica | ~sim->liars); /* twins do not count again */
 	/* A hung disk may cost four of its earlier writes, and a leap has just prolonged those. */
-	if (f->kind == FAULT_SLOW_DISK && sim->config->protocol.byzantine && play.leaped_ns != 0 &&
+	if (f->kind == FAULT_SLOW_DISK && sim->config->protocol.byzantine &&
+	    (play.prolonged & node) != 0 &&
 	    sim->now_ns - play.leaped_ns < sim->options.view_timeout_ns)
 		sim->service.excused = max_u64(sim->service.excused, 1U << BACKOFF_DOUBLINGS_MAX);
 	if (f->from == clients)
@@ -461,10 +464,15 @@ leaps_make(struct sim *sim, const struct fault *f)
 	uint64_t relays = (uint64_t)sim->options.clients * sim->nodes_count * sim->nodes_count;
 	sim->steps_max += f->amount * (LEAP_EVENTS + relays);
 	ask(sim, 1);
+	play.prolonged = 0;
 	for (uint64_t i = 0; i < f->amount; i++) {
 		elapse(sim, LEAP_HOPS * (a->delay_min_ns + a->delay_spread_ns + a->disk_ns));
 		sim_clocks_leap(sim, f->from, LEAP_TIMEOUTS * sim->options.view_timeout_ns);
 		play.leaped_ns = sim->now_ns;
+		for (uint16_t k = 0; k < sim->replicas_count; k++) {
+			if (sim->nodes[k].disk != NULL && sim->nodes[k].disk->writes_count > 0)
+				play.prolonged |= replica_bit(k);
+		}
 	}
 }
 

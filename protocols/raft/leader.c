@@ -214,7 +214,24 @@ raft_transfer_leadership(struct raft *r, replica_set candidates)
 		return;
 	r->leading.successor = candidates;
 	r->leading.transfer_ns = r->me.now_ns;
+	r->leading.successor_ns = r->me.now_ns;
 	r->counts.handovers++;
+}
+
+/* The leader's own slow disk prolongs its timeout, but does not explain a successor's silence. */
+static bool
+transfer_has_failed(const struct raft *r)
+{
+	enum { SILENT_LATENCIES = 4 };
+	const struct raft_leading *l = &r->leading;
+	uint64_t latency_ns = 0;
+	for (replica_set left = l->successor; left != 0; left &= left - 1) {
+		const struct vitals_peer *p = &r->vitals.peers[set_first(left)];
+		latency_ns = max_u64(latency_ns, p->disk_ns + p->round_trip_ns);
+	}
+	uint64_t silence_ns = r->me.config.view_timeout_ns + SILENT_LATENCIES * latency_ns;
+	return r->me.now_ns - l->transfer_ns > r->timeout_ns ||
+	       r->me.now_ns - l->successor_ns > silence_ns;
 }
 
 /* ---- Replies and ticks --------------------------------------------------------------------- */
@@ -239,8 +256,10 @@ raft_on_append_reply(struct raft *r, const struct message_header *h, struct outb
 		r->leading.matched_ns = r->me.now_ns;
 	round_answered(r, h->sender, reply->round);
 	match_advance(r, h->sender, h->seq, out);
-	if ((r->leading.successor & replica_bit(h->sender)) != 0 && h->seq == r->log.last &&
-	    reply->stateless == 0) {
+	if (!set_has(r->leading.successor, h->sender))
+		return;
+	r->leading.successor_ns = r->me.now_ns;
+	if (h->seq == r->log.last && reply->stateless == 0) {
 		r->leading.successor = replica_bit(h->sender);
 		raft_send(r, r->leading.successor, (struct draft){.type = RAFT_TIMEOUT_NOW}, out);
 	}
@@ -284,7 +303,7 @@ void
 raft_leader_tick(struct raft *r, struct outbox *out)
 {
 	struct raft_leading *l = &r->leading;
-	if (l->successor != 0 && r->me.now_ns - l->transfer_ns > r->timeout_ns) {
+	if (l->successor != 0 && transfer_has_failed(r)) {
 		outbox_note(out, "keeps leading term %lu: nobody has taken over", r->me.view, 0, 0);
 		l->successor = 0;
 	}

@@ -50,11 +50,12 @@ struct raft_leading {
 	uint64_t round;		/* see struct raft_heartbeat */
 	replica_set
 	    successor; /* during a transfer: mask of the candidates, then of the chosen one */
-	uint64_t transfer_ns; /* when that transfer began */
-	uint64_t executed;    /* at the last tick */
-	uint64_t stalled_ns;  /* since when committed entries have waited in vain; 0: they do not */
-	uint64_t laggard_ns;  /* when a follower last answered that lacks committed entries */
-	uint64_t matched_ns;  /* when a follower last acknowledged more */
+	uint64_t transfer_ns;  /* when that transfer began */
+	uint64_t successor_ns; /* when a candidate last answered */
+	uint64_t executed;     /* at the last tick */
+	uint64_t stalled_ns; /* since when committed entries have waited in vain; 0: they do not */
+	uint64_t laggard_ns; /* when a follower last answered that lacks committed entries */
+	uint64_t matched_ns; /* when a follower last acknowledged more */
 	struct progress progress;
 	uint64_t rounds[BFT_REPLICAS_MAX]; /* the highest that each replica has answered */
 	struct {

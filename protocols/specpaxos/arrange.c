@@ -83,15 +83,27 @@ last_shared(struct vr *r, struct range range)
 	return shared;
 }
 
-/* Each retry is executed in vain and so leaves the pool, but must not restart the view's timer. */
+/*
+ * Each retry is executed in vain and so leaves the pool, but must not restart the view's timer. One
+ * request is timed, for as long as its retries come too often for it to become overdue.
+ */
 static void
 displaced_time(struct vr *r, const struct message_header *h)
 {
+	enum { RETRY_PART = 4 }; /* of a view timeout */
 	struct displaced_request *last = &specpaxos_of(r)->last_displaced;
-	if (last->view != r->me.view || last->sender != h->sender || last->seq != h->seq)
-		*last = (struct displaced_request){r->me.view, h->seq, r->me.now_ns, h->sender};
+	bool current = last->view == r->me.view;
+	if (current && last->sender != h->sender &&
+	    r->me.now_ns - last->seen_ns < r->me.config.view_timeout_ns / RETRY_PART)
+		return;
+	if (!current || last->sender != h->sender || last->seq != h->seq)
+		*last = (struct displaced_request){.view = r->me.view,
+		    .seq = h->seq,
+		    .since_ns = r->me.now_ns,
+		    .sender = h->sender};
 	else if (requests_pending(&r->requests, h->sender) != NULL)
 		r->requests.head_ns = min_u64(r->requests.head_ns, last->since_ns);
+	last->seen_ns = r->me.now_ns;
 }
 
 /*

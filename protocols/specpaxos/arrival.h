@@ -45,6 +45,7 @@ struct displaced_request {
 	uint64_t view;
 	uint64_t seq;
 	uint64_t since_ns;
+	uint64_t seen_ns; /* when it was last displaced */
 	uint16_t sender;
 };
 

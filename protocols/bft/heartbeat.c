@@ -326,6 +326,18 @@ heartbeat_disks_may_hide_quorum(const struct heartbeat *h, uint16_t leader, repl
 	       quorum_count((present | slow) & willing) >= h->me->quorum;
 }
 
+replica_set
+heartbeat_laggards(const struct heartbeat *h)
+{
+	uint64_t longest_ns = h->me->config.view_timeout_ns << BACKOFF_DOUBLINGS_MAX;
+	replica_set laggards = 0;
+	for (replica_set left = h->fetching; left != 0; left &= left - 1) {
+		if (h->me->now_ns - h->heard_ns[set_first(left)] < longest_ns)
+			laggards |= left & -left;
+	}
+	return laggards;
+}
+
 /* Its heartbeats may wait for a disk that is slower than this replica's. */
 static bool
 disk_explains_silence(const struct heartbeat *h, uint32_t replica)

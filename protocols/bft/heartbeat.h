@@ -119,14 +119,28 @@ heartbeat_own_is_lost(const struct heartbeat *h, uint64_t sent_ns)
 
 /*
  * Are the `leaders` of a view alive, and a quorum, not counting those that have `left` it? The late
- * ones count for the quorum: a liar that seems to stand in for them need not take part.
+ * ones count for the quorum: a liar that seems to stand in for them need not take part. So do the
+ * `awaited` ones.
  */
+static inline bool
+heartbeat_view_is_viable_with(
+    const struct heartbeat *h, replica_set leaders, replica_set left, replica_set awaited)
+{
+	return (leaders & ~(h->alive & ~h->fetching & ~left)) == 0 &&
+	       quorum_count((h->alive | h->late | awaited) & ~left) >= h->me->quorum;
+}
+
 static inline bool
 heartbeat_view_is_viable(const struct heartbeat *h, replica_set leaders, replica_set left)
 {
-	return (leaders & ~(h->alive & ~h->fetching & ~left)) == 0 &&
-	       quorum_count((h->alive | h->late) & ~left) >= h->me->quorum;
+	return heartbeat_view_is_viable_with(h, leaders, left, 0);
 }
+
+/*
+ * The replicas that fetch a state, and have been heard within the longest timeout. They may seem
+ * deaf or dead meanwhile, since heartbeats queue behind the state's blocks.
+ */
+replica_set heartbeat_laggards(const struct heartbeat *h);
 
 enum { HEARTBEAT_CENSORED_PASSES = 3 };
 

@@ -231,9 +231,6 @@ search_fairness_ending(struct drawer *d, bool liars_go_on)
 		link_add(d, FAULT_LEADER, d->liars, d->liars | twins_of(d), 0);
 	/* Beside a degraded leader, the transfer has to fit the longest view. */
 	uint64_t late = degrades ? 1 + below(d, 2) : PICK(&d->random, 1, 2, 4, 8, 14, 20, 40);
-	/* On ordered links all waits behind the blocks, and ten timeouts of silence are a fault. */
-	if (lies && d->sim->around.fifo && late > 8)
-		late = 8;
 	if (shields || chance(d, degrades ? 25 : 12))
 		laggard_hinder(d, one_of(d, d->replicas & ~d->liars & ~replica), late);
 	/* A client that has missed replies must be able to ask for them again. */

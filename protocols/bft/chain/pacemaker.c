@@ -98,12 +98,12 @@ view_is_viable(const struct chain *r, uint64_t view)
 	    r->me.config.view_timeout_ns << BACKOFF_DOUBLINGS_MAX);
 	/* A censor can take all the room that the commits make, unless a laggard gets its turn. */
 	replica_set catching_up =
-	    r->passes > STARVED_ROTATIONS ? r->heartbeat.alive & r->heartbeat.fetching : 0;
+	    r->passes > STARVED_ROTATIONS ? heartbeat_laggards(&r->heartbeat) : 0;
 	needed &= ~(writing | catching_up) | left;
 	/* Nor is a laggard's vote worth waiting for if the next view can do without it. */
 	if (quorum_count(r->heartbeat.alive & ~r->heartbeat.fetching) >= r->me.quorum)
 		left |= r->heartbeat.fetching & ~catching_up;
-	return heartbeat_view_is_viable(&r->heartbeat, needed, left);
+	return heartbeat_view_is_viable_with(&r->heartbeat, needed, left, catching_up);
 }
 
 static uint64_t

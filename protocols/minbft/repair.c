@@ -39,11 +39,15 @@ minbft_repair_status(struct minbft *r, struct outbox *out)
 	struct status_body b = {
 	    .stable = r->stable.seq, .executed = r->executed, .wall_us = r->me.wall_us};
 	replica_set hears = 0;
-	/* A primary that fetches a state is of no use. Other views may have to wait for it. */
-	bool unfit = r->heartbeat.fetches && minbft_primary(r, r->said.change) == r->me.config.self;
-	bool votes = !r->silent && !r->hangs && !unfit && !minbft_order_abstains(r);
+	bool votes = !r->silent && !r->hangs && !minbft_order_abstains(r);
 	for (uint32_t i = 0; i < n && votes; i++) {
-		if (minbft_is_recent(r, r->peers[i].heard_ns))
+		/*
+		 * A primary that fetches a state is of no use, and may not even reach its view.
+		 * Other views may have to wait for it.
+		 */
+		uint64_t view = max_u64(r->said.change, r->peers[i].change);
+		bool unfit = r->heartbeat.fetches && minbft_primary(r, view) == r->me.config.self;
+		if (!unfit && minbft_is_recent(r, r->peers[i].heard_ns))
 			hears |= replica_bit(i);
 	}
 	b.hears = set_lower(hears);

@@ -331,6 +331,8 @@ heartbeat_laggards(const struct heartbeat *h)
 {
 	uint64_t longest_ns = h->me->config.view_timeout_ns << BACKOFF_DOUBLINGS_MAX;
 	replica_set laggards = 0;
+	if (h->passes < HEARTBEAT_CENSORED_PASSES)
+		return 0;
 	for (replica_set left = h->fetching; left != 0; left &= left - 1) {
 		if (h->me->now_ns - h->heard_ns[set_first(left)] < longest_ns)
 			laggards |= left & -left;
@@ -444,6 +446,26 @@ trusted_update(struct heartbeat *h)
 	return quorum_count(seen) >= me->quorum;
 }
 
+uint64_t
+heartbeat_censored_ns(const struct heartbeat *h, uint64_t began_ns)
+{
+	if (h->passes < HEARTBEAT_CENSORED_PASSES || began_ns < h->oldest_ns)
+		return 0;
+	uint32_t doublings = BACKOFF_DOUBLINGS_MAX + 1 + h->passes - HEARTBEAT_CENSORED_PASSES;
+	return min_u64(
+	    timer_doubled(h->me->config.view_timeout_ns, doublings), (began_ns - h->oldest_ns) / 2);
+}
+
+static void
+censorship_review(struct heartbeat *h)
+{
+	if (h->passes >= HEARTBEAT_CENSORED_PASSES)
+		h->transfers |= h->fetches || heartbeat_laggards(h) != 0;
+	if (*h->view != h->ticked_view && h->transfers)
+		h->censored_ns = heartbeat_censored_ns(h, h->me->now_ns);
+	h->ticked_view = *h->view;
+}
+
 void
 heartbeat_tick(struct heartbeat *h, const struct heartbeat_status *status, struct outbox *out)
 {
@@ -460,10 +482,12 @@ heartbeat_tick(struct heartbeat *h, const struct heartbeat_status *status, struc
 	bool due = overdue || stale || (writes && (disk_is_doubtful(h) || probe_is_due(h)));
 	if (due || pending)
 		disk_probe(h, out);
-	bool unable = status->recovering || quorum_count(heard | h->late) < me->quorum;
+	bool unable = status->recovering ||
+		      quorum_count(heard | h->late | heartbeat_laggards(h)) < me->quorum;
 	h->expects = status->backoff > HEARTBEAT_BACKOFF_FREE;
 	h->settled_ns = status->moving ? h->settled_ns : me->now_ns;
 	h->fetches = me->now_ns - h->settled_ns > me->config.view_timeout_ns;
+	censorship_review(h);
 	bool deaf = h->expects && !trusted_update(h);
 	alive_update(h);
 	if (h->expects || (writes && disk_is_doubtful(h))) {

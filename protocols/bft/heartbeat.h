@@ -64,6 +64,9 @@ struct heartbeat {
 	uint64_t oldest_ns;   /* when the oldest waiting request came, as of the last batch */
 	uint32_t passes;      /* views that have made progress without it */
 	uint64_t passed_view; /* the last of them */
+	bool transfers;	      /* some replica has fetched a state while it was censored */
+	uint64_t ticked_view; /* the view at the last tick */
+	uint64_t censored_ns; /* then heartbeat_censored_ns() of that view; else 0 */
 };
 
 /* The handler cell of a heartbeat (common/dispatch.h), for a replica in `view`. */
@@ -117,64 +120,70 @@ heartbeat_own_is_lost(const struct heartbeat *h, uint64_t sent_ns)
 	return h->me->now_ns - sent_ns >= wait_ns + heartbeat_disk_wait_ns(h);
 }
 
-/*
- * Are the `leaders` of a view alive, and a quorum, not counting those that have `left` it? The late
- * ones count for the quorum: a liar that seems to stand in for them need not take part. So do the
- * `awaited` ones.
- */
-static inline bool
-heartbeat_view_is_viable_with(
-    const struct heartbeat *h, replica_set leaders, replica_set left, replica_set awaited)
-{
-	return (leaders & ~(h->alive & ~h->fetching & ~left)) == 0 &&
-	       quorum_count((h->alive | h->late | awaited) & ~left) >= h->me->quorum;
-}
-
-static inline bool
-heartbeat_view_is_viable(const struct heartbeat *h, replica_set leaders, replica_set left)
-{
-	return heartbeat_view_is_viable_with(h, leaders, left, 0);
-}
-
-/*
- * The replicas that fetch a state, and have been heard within the longest timeout. They may seem
- * deaf or dead meanwhile, since heartbeats queue behind the state's blocks.
- */
-replica_set heartbeat_laggards(const struct heartbeat *h);
-
 enum { HEARTBEAT_CENSORED_PASSES = 3 };
 
 /*
- * A primary's batch is executed, and the oldest request has waited so long. A censor's load can
- * keep a slow replica too busy to seem alive. So once several views have passed over one request,
- * slow backups may be silent for longer, until the last such primary's next turn.
+ * A batch is executed, the `first` of its leader's turn, and the oldest request has waited so long.
+ * Once several turns have passed over one request, it counts as censored. Liars may then be voting
+ * only in their own views, so that all other views depend on the slowest correct replica.
  */
 static inline void
-heartbeat_on_batch(struct heartbeat *h, const struct backoff *backoff, uint64_t waited_ns)
+heartbeat_on_batch(struct heartbeat *h, bool first, uint64_t waited_ns)
 {
-	if (h->oldest_ns != h->me->now_ns - waited_ns)
+	if (h->oldest_ns != h->me->now_ns - waited_ns) {
 		h->passes = 0;
+		h->transfers = false;
+		h->censored_ns = 0;
+	}
 	h->oldest_ns = h->me->now_ns - waited_ns;
-	h->passes += backoff->progress == 1;
+	h->passes += first;
 	h->passed_view = h->me->view;
 }
 
-/* The timeout of the present view under a single primary. `asked`: the views that replicas want. */
+/*
+ * While a request is censored: the replicas that fetch a state, and have been heard within the
+ * longest timeout. They may seem deaf or dead, since heartbeats queue behind the state's blocks.
+ */
+replica_set heartbeat_laggards(const struct heartbeat *h);
+
+/*
+ * Are the `leaders` of a view alive, and a quorum, not counting those that have `left` it? The late
+ * ones and the laggards count for the quorum: a liar that seems to stand in need not take part.
+ */
+static inline bool
+heartbeat_view_is_viable(const struct heartbeat *h, replica_set leaders, replica_set left)
+{
+	return (leaders & ~(h->alive & ~h->fetching & ~left)) == 0 &&
+	       quorum_count((h->alive | h->late | heartbeat_laggards(h)) & ~left) >= h->me->quorum;
+}
+
+/*
+ * A censor can make each correct view begin with a state transfer, whose length has no bound. So
+ * each further pass doubles the longest timeout, up to half of the request's age when the view
+ * began. 0: no request is censored.
+ */
+uint64_t heartbeat_censored_ns(const struct heartbeat *h, uint64_t began_ns);
+
+/*
+ * The timeout of the present view under a single primary. `asked`: the views that replicas want.
+ * A censor's load can keep a slow replica too busy to seem alive. So slow backups may be silent for
+ * longer, until the next turn of the last primary that passed over the request.
+ */
 static inline uint64_t
 heartbeat_timeout_ns(const struct heartbeat *h, uint32_t doublings, struct column asked)
 {
 	const struct member *me = h->me;
-	if (doublings > HEARTBEAT_BACKOFF_FREE) {
-		uint16_t primary = bft_primary(&me->config, me->config.instance, me->view);
-		replica_set left = column_at_least(asked, me->view + 1);
-		if (h->passes >= HEARTBEAT_CENSORED_PASSES &&
-		    me->view - h->passed_view < me->config.replicas_count &&
-		    heartbeat_disks_may_hide_quorum(h, primary, left))
-			return me->config.view_timeout_ns << doublings;
-		if (!heartbeat_view_is_viable(h, replica_bit(primary), left))
-			doublings = HEARTBEAT_BACKOFF_FREE;
-	}
-	return me->config.view_timeout_ns << doublings;
+	if (doublings <= HEARTBEAT_BACKOFF_FREE)
+		return me->config.view_timeout_ns << doublings;
+	uint16_t primary = bft_primary(&me->config, me->config.instance, me->view);
+	replica_set left = column_at_least(asked, me->view + 1);
+	if (heartbeat_view_is_viable(h, replica_bit(primary), left))
+		return max_u64(me->config.view_timeout_ns << doublings, h->censored_ns);
+	if (h->passes >= HEARTBEAT_CENSORED_PASSES &&
+	    me->view - h->passed_view < me->config.replicas_count &&
+	    heartbeat_disks_may_hide_quorum(h, primary, left))
+		return me->config.view_timeout_ns << doublings;
+	return me->config.view_timeout_ns << HEARTBEAT_BACKOFF_FREE;
 }
 
 /* For churn_tick() under a single primary. While timeouts are short, nobody sends heartbeats. */

@@ -340,7 +340,8 @@ minbft_order_on_executed(struct minbft *r, const struct executed *e, struct outb
 		r->untimely = false;
 		backoff_on_progress(&r->backoff, &r->me, BACKOFF_EASE_BATCHES,
 		    max_u64(TIMEOUT_HOPS * r->figures.commit_ns, requests_waited_ns(&r->requests)));
-		heartbeat_on_batch(&r->heartbeat, &r->backoff, requests_waited_ns(&r->requests));
+		heartbeat_on_batch(
+		    &r->heartbeat, r->backoff.progress == 1, requests_waited_ns(&r->requests));
 	}
 	if (e->state_digest32 != NULL)
 		minbft_checkpoint_taken(r, e->seq, e->state_digest32, out);

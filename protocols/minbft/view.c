@@ -11,24 +11,14 @@ enum {
 	ASKED_TIMEOUTS = 4, /* a request that is not repeated for so long counts no more */
 };
 
-/* A censor can make each correct view begin with a state transfer, whose length has no bound. */
-static uint64_t
-censored_ns(const struct minbft *r)
-{
-	const struct heartbeat *h = &r->heartbeat;
-	if (r->futile || h->passes < HEARTBEAT_CENSORED_PASSES || r->left_ns < h->oldest_ns)
-		return 0;
-	uint32_t doublings = BACKOFF_DOUBLINGS_MAX + 1 + h->passes - HEARTBEAT_CENSORED_PASSES;
-	return min_u64(timer_doubled(r->me.config.view_timeout_ns, doublings),
-	    (r->left_ns - h->oldest_ns) / 4);
-}
-
 static uint64_t
 timeout_ns(const struct minbft *r)
 {
 	uint32_t least = r->views_failed != 0 ? minbft_budget_doublings(r) : 0;
-	return max_u64(max_u64(churn_timeout_ns(&r->churn, &r->me), censored_ns(r)),
+	uint64_t wait_ns = max_u64(churn_timeout_ns(&r->churn, &r->me),
 	    minbft_budget_wait_ns(r, max_u32(least, r->futile ? 0 : r->backoff.doublings)));
+	return r->futile ? wait_ns
+			 : max_u64(wait_ns, heartbeat_censored_ns(&r->heartbeat, r->left_ns));
 }
 
 /* Was the primary's next batch refused for its time? It cannot be retracted. */

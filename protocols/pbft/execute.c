@@ -170,7 +170,8 @@ batch_done(struct pbft *r, const struct executed *e, struct outbox *out)
 		backoff_on_progress(&r->backoff, &r->me, BACKOFF_EASE_BATCHES,
 		    max_u64(PBFT_TIMEOUT_HOPS * r->figures.commit_ns,
 			requests_waited_ns(&r->requests)));
-		heartbeat_on_batch(&r->heartbeat, &r->backoff, requests_waited_ns(&r->requests));
+		heartbeat_on_batch(
+		    &r->heartbeat, r->backoff.progress == 1, requests_waited_ns(&r->requests));
 		r->figures.execute_ns +=
 		    (r->me.now_ns - s->accepted_ns) / 16 - r->figures.execute_ns / 16;
 	}

@@ -150,7 +150,8 @@ batch_done(struct zyzzyva *r, const struct executed *e, struct outbox *out)
 	if (e->seq > r->entry && (r->certified > r->entry || !replica_leads(r))) {
 		backoff_on_progress(
 		    &r->backoff, &r->me, BACKOFF_EASE_BATCHES, requests_waited_ns(&r->requests));
-		heartbeat_on_batch(&r->heartbeat, &r->backoff, requests_waited_ns(&r->requests));
+		heartbeat_on_batch(
+		    &r->heartbeat, r->backoff.progress == 1, requests_waited_ns(&r->requests));
 	}
 	if (e->state_digest32 != NULL)
 		stability_taken(r, e->seq, e->state_digest32, out);

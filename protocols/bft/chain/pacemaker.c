@@ -97,13 +97,12 @@ view_is_viable(const struct chain *r, uint64_t view)
 	writing &= ~column_at_least(COLUMN(r->heartbeat.disk_ns, given_up.count),
 	    r->me.config.view_timeout_ns << BACKOFF_DOUBLINGS_MAX);
 	/* A censor can take all the room that the commits make, unless a laggard gets its turn. */
-	replica_set catching_up =
-	    r->passes > STARVED_ROTATIONS ? heartbeat_laggards(&r->heartbeat) : 0;
+	replica_set catching_up = heartbeat_laggards(&r->heartbeat);
 	needed &= ~(writing | catching_up) | left;
 	/* Nor is a laggard's vote worth waiting for if the next view can do without it. */
 	if (quorum_count(r->heartbeat.alive & ~r->heartbeat.fetching) >= r->me.quorum)
 		left |= r->heartbeat.fetching & ~catching_up;
-	return heartbeat_view_is_viable_with(&r->heartbeat, needed, left, catching_up);
+	return heartbeat_view_is_viable(&r->heartbeat, needed, left);
 }
 
 static uint64_t
@@ -123,6 +122,8 @@ patience(const struct chain *r, uint64_t view)
 	uint64_t whole_ns = r->me.config.view_timeout_ns;
 	if (r->backoff.doublings > HEARTBEAT_BACKOFF_FREE && !view_is_viable(r, view))
 		return whole_ns << HEARTBEAT_BACKOFF_FREE;
+	if (r->backoff.doublings == BACKOFF_DOUBLINGS_MAX && r->heartbeat.censored_ns != 0)
+		return max_u64(whole_ns << BACKOFF_DOUBLINGS_MAX, r->heartbeat.censored_ns);
 	/* It grows anew after each commit, or a liar would get an outage's timeout in every turn.
 	 */
 	if (r->backoff.doublings > HEARTBEAT_BACKOFF_FREE && r->pace_ns != 0 &&
@@ -269,7 +270,7 @@ static bool
 sibling_is_to_blame(const struct chain *r)
 {
 	return has_siblings(r) && !r->me.config.stable_leader && r->executed < apply_due(r) &&
-	       r->candidate != r->view && r->passes <= STARVED_ROTATIONS;
+	       r->candidate != r->view && r->heartbeat.passes <= STARVED_ROTATIONS;
 }
 
 void
@@ -364,9 +365,10 @@ static bool
 starvation_lasts(struct chain *r)
 {
 	uint64_t rotation = r->view / r->me.config.replicas_count;
-	r->passes += rotation != r->passed_rotation && r->passes <= STARVED_ROTATIONS;
+	uint64_t since_ns = r->heartbeat.passes != 0 ? r->heartbeat.oldest_ns : r->me.now_ns;
+	heartbeat_on_batch(&r->heartbeat, rotation != r->passed_rotation, r->me.now_ns - since_ns);
 	r->passed_rotation = rotation;
-	return r->passes > STARVED_ROTATIONS || r->me.config.stable_leader;
+	return r->heartbeat.passes > STARVED_ROTATIONS || r->me.config.stable_leader;
 }
 
 void
@@ -377,7 +379,7 @@ pacemaker_on_commit(struct chain *r)
 	bool starved = is_starved(r);
 	r->starved = starved && !r->me.config.stable_leader;
 	if (!starved)
-		r->passes = 0;
+		heartbeat_on_batch(&r->heartbeat, false, 0);
 	else if (starvation_lasts(r))
 		return;
 	uint64_t wanted = height_wanted(r);

@@ -288,8 +288,7 @@ struct chain {
 	struct backoff backoff;	  /* its progress: commits since the last doubling */
 	uint64_t unserved;	  /* 1 + `asked` when an own block with requests last failed */
 	bool starved;		  /* leaders rotate, and the last commit left out an old request */
-	uint32_t passes;	  /* rotations of the leaders in which all commits did so */
-	uint64_t passed_rotation; /* the last of them */
+	uint64_t passed_rotation; /* the last rotation that heartbeat.passes has counted */
 	uint64_t tick_at_ns;
 	uint64_t tick;
 	uint64_t tick_committed;

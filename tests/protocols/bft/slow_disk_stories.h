@@ -257,7 +257,7 @@ short_views_are_passes(void)
 	heartbeat_init(&h, rig.nodes[PEER].me, RIG_HEARTBEAT);
 	for (uint32_t view = 0; view < HEARTBEAT_CENSORED_PASSES; view++) {
 		for (uint32_t i = 1; i < BACKOFF_EASE_BATCHES; i++)
-			heartbeat_on_batch(&h, &(struct backoff){.progress = i}, 1);
+			heartbeat_on_batch(&h, i == 1, 1);
 	}
 	CU_ASSERT_EQUAL(h.passes, HEARTBEAT_CENSORED_PASSES);
 	/* They excuse silent backups for one rotation only. This replica leads, and hears nobody.

@@ -93,7 +93,8 @@ displaced_time(struct vr *r, const struct message_header *h)
 	enum { RETRY_PART = 4 }; /* of a view timeout */
 	struct displaced_request *last = &specpaxos_of(r)->last_displaced;
 	bool current = last->view == r->me.view;
-	if (current && last->sender != h->sender &&
+	/* A request that was displaced only once may have been served since. */
+	if (current && last->sender != h->sender && last->seen_ns > last->since_ns &&
 	    r->me.now_ns - last->seen_ns < r->me.config.view_timeout_ns / RETRY_PART)
 		return;
 	if (!current || last->sender != h->sender || last->seq != h->seq)

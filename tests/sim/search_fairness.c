@@ -193,11 +193,27 @@ laggard_hinder(struct drawer *d, replica_set laggard, uint64_t timeouts)
 		   .amount = timeouts * d->timeout_ns});
 }
 
+static void
+heartbeats_withhold(struct drawer *d)
+{
+	const struct protocol_traits *known = d->sim->config->protocol.known;
+	for (uint8_t type = MESSAGE_PROTOCOL; type < known->types_end; type++) {
+		const char *name = known->type_name(type);
+		if (name != NULL && strcmp(name, "HEARTBEAT") == 0)
+			add(d, (struct fault){.kind = FAULT_UNHEARD,
+				   .type = type,
+				   .from = d->liars,
+				   .to = d->replicas & ~d->liars});
+	}
+}
+
 /* Liars that vote only in their own views make all others depend on the laggard. */
 static void
 censor_add(struct drawer *d, replica_set client)
 {
-	if (chance(d, 60)) {
+	if (chance(d, 40))
+		heartbeats_withhold(d);
+	if (chance(d, 50)) {
 		link_add(d, FAULT_CENSOR, d->liars, client, 1000);
 		return;
 	}

@@ -212,6 +212,7 @@ transfer_to(struct vr *r, const struct message *m, struct outbox *out)
 		r->stuck_on = r->apply.fetching;
 		r->shunned_ns = r->me.now_ns;
 	}
+	r->moving_ns = r->apply.moving ? r->moving_ns : r->me.now_ns;
 	if (m == NULL)
 		apply_fetch(&r->apply, r->apply.checkpoint, r->apply.checkpoint32, out);
 	else
@@ -290,6 +291,18 @@ transfer_tick(struct vr *r, struct outbox *out)
 }
 
 /*
+ * The new state may have served the oldest request. But if that has outlasted the state before, its
+ * wait still counts, or a backup that keeps fetching states would never complain.
+ */
+static void
+request_timer_resume(struct vr *r, bool fetched)
+{
+	uint64_t oldest_ns = r->me.now_ns - requests_waited_ns(&r->requests);
+	requests_excuse(&r->requests, fetched && oldest_ns == r->oldest_ns ? r->moving_ns : 0);
+	r->oldest_ns = oldest_ns;
+}
+
+/*
  * The state is that of some replica's checkpoint: committed, whoever of the siblings has
  * asked for it. Entries at or below it are dropped, for they may be what was given up.
  */
@@ -315,6 +328,7 @@ vr_repair_on_state(struct vr *r, const struct moved *moved, struct outbox *out)
 	 */
 	bool skips = r->me.config.durable && moved->seq > r->apply.executed &&
 		     (r->me.config.instances_count > 1 || r->apply.executed == 0);
+	bool fetched = r->apply.moving;
 	/* Where it stepped back to is committed, but not yet what the journal begins with. */
 	apply_moved(&r->apply, moved, undoing == 0 || moved->seq >= undoing);
 	bool advances = moved->seq > r->log.committed;
@@ -333,7 +347,7 @@ vr_repair_on_state(struct vr *r, const struct moved *moved, struct outbox *out)
 		r->change_ns = r->me.now_ns;
 	}
 	if (undoing == 0 && advances)
-		r->requests.head_ns = r->me.now_ns;
+		request_timer_resume(r, fetched);
 	requests_moved(&r->requests);
 	if (r->exact < r->log.committed)
 		r->exact = r->log.committed;

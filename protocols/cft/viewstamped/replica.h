@@ -197,6 +197,9 @@ struct vr {
 
 	bool say_due; /* it has to say where it stands in a view change, or in its recovery */
 
+	uint64_t passed_ns;    /* when a suspect's DO-VIEW-CHANGE was first passed over */
+	uint64_t oldest_ns;    /* when the oldest request came, as of the last new state */
+	uint64_t moving_ns;    /* since when one transfer has followed another */
 	uint64_t transfer_ns;  /* when apply.fetching was asked for */
 	uint64_t confirmed_ns; /* when some replica was last known to keep apply.fetching */
 	uint64_t unconfirmed;  /* questions about it since then */

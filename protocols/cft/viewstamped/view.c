@@ -470,10 +470,11 @@ view_gather(struct vr *r, struct outbox *out)
 
 /*
  * A replica whose short messages arrive, but not its entries, could have its log chosen in every
- * view. So a primary first tries to form a majority without it.
+ * view. So a primary first tries to form a majority without it. The others may have left the view
+ * only now, and then their DO-VIEW-CHANGE waits for a write under way as well as for its own.
  */
 static bool
-is_passed_over(const struct vr *r, const struct message *m)
+is_passed_over(struct vr *r, const struct message *m)
 {
 	struct summary summary;
 	memcpy(&summary, m->body, sizeof(summary));
@@ -483,7 +484,12 @@ is_passed_over(const struct vr *r, const struct message *m)
 		return false;
 	uint64_t others_ns = min_u64(vitals_others_ns(&r->vitals, r->suspects, VITALS_FIT),
 	    backoff_timeout_ns(&r->backoff, &r->me) / 2);
-	return r->me.now_ns - r->change_ns <
+	uint64_t write_ns = 0;
+	for (replica_set left = member_others(&r->me) & ~r->suspects; left != 0; left &= left - 1)
+		write_ns = max_u64(write_ns, r->vitals.peers[set_first(left)].disk_ns);
+	others_ns += min_u64(write_ns, others_ns);
+	r->passed_ns = r->passed_ns >= r->change_ns ? r->passed_ns : r->me.now_ns;
+	return r->me.now_ns - r->passed_ns <
 	       r->me.config.view_timeout_ns / 2 + max_u64(r->me.config.round_trip_ns, others_ns);
 }
 

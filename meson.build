@@ -3,10 +3,15 @@ project('oskr', 'c',
   version: '0.4.0',
   license: 'Apache-2.0',
   meson_version: '>=1.0.0',
-  default_options: ['c_std=gnu11', 'buildtype=release', 'warning_level=3', 'werror=true',
+  # C23, by the only name that Debian 12's meson has for it.
+  default_options: ['c_std=gnu2x', 'buildtype=release', 'warning_level=3', 'werror=true',
                     'b_ndebug=false'])
 
 cc = meson.get_compiler('c')
+if not cc.version().version_compare(cc.get_id() == 'clang' ? '>=22' : '>=16')
+  error('oskr needs GCC 16 or clang 22, not @0@ @1@: '.format(cc.get_id(), cc.version()) +
+    'run deploy/setup.sh, then CC=$(deploy/compiler.sh) meson setup')
+endif
 add_project_arguments('-D_GNU_SOURCE', '-Wconversion',
   language: 'c')
 arm64 = host_machine.cpu_family() == 'aarch64' and host_machine.endian() == 'little'
@@ -27,7 +32,7 @@ if get_option('march') == 'native' and cc.get_id() == 'gcc'
     '-Wno-error=array-bounds', '-Wno-error=stringop-overflow', '-Wno-error=stringop-overread'),
     language: 'c')
 endif
-# clang 19 warns of sums of constants of two enumerations: here they are sizes.
+# clang warns of sums of constants of two enumerations: here they are sizes.
 add_project_arguments(cc.get_supported_arguments('-Wno-enum-enum-conversion',
   '-Wno-enum-float-conversion', '-Wno-enum-compare-conditional'), language: 'c')
 if get_option('debug_checks')

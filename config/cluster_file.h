@@ -28,7 +28,6 @@
 #include "config/error.h"
 #include "config/limits.h"
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

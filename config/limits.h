@@ -6,8 +6,6 @@
 #ifndef OSKR_CONFIG_LIMITS_H
 #define OSKR_CONFIG_LIMITS_H
 
-#include <assert.h>
-
 #include "engine/base/replica_set.h"
 
 enum {

@@ -5,12 +5,13 @@
 #include "engine/base/check.h"
 
 #include <inttypes.h>
+#include <stdckdint.h>
 
 static uint64_t
 term_size(const struct memory_term *term)
 {
 	uint64_t size;
-	return __builtin_mul_overflow(term->count, term->size_each, &size) ? UINT64_MAX : size;
+	return ckd_mul(&size, term->count, term->size_each) ? UINT64_MAX : size;
 }
 
 void
@@ -28,7 +29,7 @@ memory_plan_total(const struct memory_plan *plan)
 	check(plan->terms_count <= LIMIT_MEMORY_TERMS);
 	uint64_t total = 0;
 	for (uint32_t i = 0; i < plan->terms_count; i++) {
-		if (__builtin_add_overflow(total, term_size(&plan->terms[i]), &total))
+		if (ckd_add(&total, total, term_size(&plan->terms[i])))
 			return UINT64_MAX;
 	}
 	return total;

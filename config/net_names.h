@@ -6,7 +6,6 @@
 #ifndef OSKR_CONFIG_NET_NAMES_H
 #define OSKR_CONFIG_NET_NAMES_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "config/error.h"

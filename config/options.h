@@ -14,7 +14,6 @@
 #include "config/limits.h"
 #include "engine/api/timing.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 

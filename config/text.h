@@ -7,7 +7,6 @@
 #ifndef OSKR_CONFIG_TEXT_H
 #define OSKR_CONFIG_TEXT_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <string.h>

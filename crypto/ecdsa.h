@@ -9,7 +9,6 @@
 #ifndef OSKR_CRYPTO_ECDSA_H
 #define OSKR_CRYPTO_ECDSA_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "crypto/crypto.h"

@@ -2,7 +2,6 @@
 /* See gcm.h. */
 #include "crypto/gcm.h"
 
-#include <assert.h>
 #include <intel-ipsec-mb.h>
 #include <string.h>
 

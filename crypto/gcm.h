@@ -7,8 +7,6 @@
 #ifndef OSKR_CRYPTO_GCM_H
 #define OSKR_CRYPTO_GCM_H
 
-#include <stdalign.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 enum { GCM_KEY_SIZE = 32, GCM_TAG_SIZE = 16, GCM_EXPANDED_SIZE = 1536 };

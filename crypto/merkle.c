@@ -129,7 +129,7 @@ hash_run(struct merkle *m, uint32_t count)
 static void
 root_digest(const struct merkle *m, const uint8_t root32[HASH], uint32_t depth, uint8_t *output32)
 {
-	static const char tag[15] = "oskr root, v. 1";
+	[[gnu::nonstring]] static const char tag[15] = "oskr root, v. 1";
 	struct {
 		char tag[15];
 		uint8_t depth;

@@ -9,7 +9,6 @@
 /* SHA256_Init() is deprecated in favour of EVP, which allocates and takes locks. */
 #define OPENSSL_SUPPRESS_DEPRECATED
 
-#include <assert.h>
 #include <errno.h>
 #include <intel-ipsec-mb.h>
 #include <openssl/sha.h>

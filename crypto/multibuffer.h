@@ -17,8 +17,6 @@
 #ifndef OSKR_CRYPTO_MULTIBUFFER_H
 #define OSKR_CRYPTO_MULTIBUFFER_H
 
-#include <stdalign.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "engine/base/digest.h"

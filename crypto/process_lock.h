@@ -9,8 +9,6 @@
 #ifndef OSKR_LCORE_PROCESS_LOCK_H
 #define OSKR_LCORE_PROCESS_LOCK_H
 
-#include <stdbool.h>
-
 enum {
 	PROCESS_LOCK_ERROR_SIZE = 512,
 	PROCESS_LOCK_WAIT_MS = 3000, /* for a process that is on its way out */

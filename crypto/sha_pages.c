@@ -4,8 +4,6 @@
 
 #include <cpuid.h>
 #include <immintrin.h>
-#include <stdalign.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <string.h>
 

@@ -9,7 +9,6 @@
 #ifndef OSKR_CRYPTO_TLS_H
 #define OSKR_CRYPTO_TLS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum {

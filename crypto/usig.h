@@ -16,8 +16,6 @@
 #ifndef OSKR_CRYPTO_USIG_H
 #define OSKR_CRYPTO_USIG_H
 
-#include <stdbool.h>
-
 #include "engine/api/message.h"
 
 enum { USIG_GIVEN = 32 }; /* a power of two */

@@ -71,7 +71,8 @@ for tool in meson ninja dh help2man; do
 done
 
 if [[ ! -f $build/build.ninja ]]; then
-	meson setup "$build" "$here" --buildtype=release --prefix=/usr --sysconfdir=/etc -Dstore=enabled \
+	CC=$("$here/deploy/compiler.sh") meson setup "$build" "$here" --buildtype=release \
+		--prefix=/usr --sysconfdir=/etc -Dstore=enabled \
 		--libdir="lib/$(dpkg-architecture -qDEB_HOST_MULTIARCH)" -Dmarch="$march" -Dman=enabled
 fi
 # What is installed, without the tests.

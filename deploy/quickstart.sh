@@ -120,10 +120,11 @@ build_programs()
 {
 	if [[ ! -f $build/build.ninja ]]; then
 		mkdir -p "$build"
-		local log
+		local log compiler
 		log=$(mktemp)
-		echo "meson setup $build --buildtype=release"
-		if ! meson setup "$build" "$root" --buildtype=release >"$log" 2>&1; then
+		compiler=$("$root/deploy/compiler.sh")
+		echo "CC='$compiler' meson setup $build --buildtype=release"
+		if ! CC=$compiler meson setup "$build" "$root" --buildtype=release >"$log" 2>&1; then
 			cat "$log" >&2
 			rm -f "$log"
 			fail 1 "meson could not configure the build: its message is above"

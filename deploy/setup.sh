@@ -10,6 +10,12 @@ set -euo pipefail
 packages_build=(gcc libc6-dev meson ninja-build pkg-config libdpdk-dev
 	libsecp256k1-dev libjansson-dev libmicrohttpd-dev libssl-dev libnuma-dev liburing-dev
 	openssl python3)
+# Debian 12 and 13 have no GCC 16. Where it is missing, clang builds (deploy/compiler.sh).
+for compiler in cc gcc gcc-16 none; do
+	version=$($compiler -E -P - <<<__GNUC__ 2>/dev/null) || version=0
+	((version < 16)) || break
+done
+[[ $compiler != none ]] || packages_build+=(clang-22)
 machine=$(uname -m)
 # On arm64 libcrypto does its work.
 [[ $machine != x86_64 ]] || packages_build+=(libipsec-mb-dev)
@@ -20,7 +26,7 @@ packages_packaging=(git help2man debhelper)
 # device binding (dpdk), testpmd (dpdk-dev), plots, checks of style; rehearsals
 # (namespaces, ansible-core), ping, captures (tshark), traces (babeltrace2); counts
 # of instructions (valgrind).
-packages_use=(libcunit1-dev clang libclang-rt-dev dpdk dpdk-dev gnuplot-nox clang-format
+packages_use=(libcunit1-dev clang-22 libclang-rt-22-dev dpdk dpdk-dev gnuplot-nox clang-format
 	shellcheck iproute2 util-linux iputils-ping ansible-core tshark babeltrace2 valgrind)
 # A host's firewall, in the test of routed subnets.
 packages_use+=(nftables)
@@ -31,7 +37,7 @@ packages_use+=(g++)
 # The test builds compile many files more than once.
 packages_use+=(ccache)
 # Linters of newer files.
-packages_use+=(clang-tidy flake8 mypy)
+packages_use+=(clang-tidy-22 flake8 mypy)
 # Clients of the store, and a server to compare it with.
 packages_x86=(redis-server redis-sentinel redis-tools python3-redis libhiredis-dev)
 # An emulator of AVX-512, for CPUs without it (tests/wide.sh).
@@ -45,9 +51,7 @@ packages=("${packages_build[@]}" "${packages_packaging[@]}" "${packages_use[@]}"
 # Software written for Redis (tests/programs/, whose package.json names more).
 packages_programs=(python3-rq python3-celery python3-django python3-django-redis ruby-sidekiq
 	php-cli php-redis php-predis libredis-perl libredis-fast-perl
-	prometheus-redis-exporter curl nodejs haproxy)
-# Some builds of nodejs include npm, and conflict with Debian's.
-command -v npm >/dev/null || packages_programs+=(npm)
+	prometheus-redis-exporter curl haproxy)
 # For the Helm chart's test (tests/helm/), from conda-forge: Debian has no helm or kube-apiserver.
 packages_conda=(kubernetes-helm kubernetes-server kubernetes-client etcd)
 
@@ -91,7 +95,7 @@ usage()
 	  --helm           also bubblewrap and, if micromamba is installed, helm and
 	                   Kubernetes from conda-forge, in build-kubernetes/
 	  --image          also podman, to test the container image
-	  --cross          also a compiler for arm64, to test that build on x86-64
+	  --cross          also a linker for arm64, to test that build on x86-64
 	  -h, --help       this text
 
 	Exit status: 0 all packages are there; 1 an installer failed; 2 packages are missing
@@ -173,6 +177,8 @@ packages_provide()
 
 modules_provide()
 {
+	node -e 'process.exit(parseInt(process.versions.node) < 26 ? 1 : 0)' 2>/dev/null ||
+		fail 2 "--programs needs Node.js 26 or later, which Debian lacks: install it, with npm"
 	local npm=(npm --prefix "$here/../tests/programs" --omit=optional)
 	if ! "${npm[@]}" ls >/dev/null 2>&1; then
 		! $check_only || fail 2 "npm modules are missing; run: $here/setup.sh --programs"
@@ -273,7 +279,7 @@ done
 
 [[ $machine == x86_64 || $machine == aarch64 ]] ||
 	fail 2 "this machine is $machine: oskr needs x86-64 or arm64"
-! $with_cross || packages+=(gcc-aarch64-linux-gnu libc6-dev-arm64-cross qemu-user)
+! $with_cross || packages+=(binutils-aarch64-linux-gnu qemu-user)
 ! $with_store || packages+=("${packages_store[@]}")
 ! $with_image || packages+=(podman runc uidmap)
 ! $with_programs || packages+=("${packages_programs[@]}")

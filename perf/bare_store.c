@@ -14,7 +14,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <netinet/tcp.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -32,7 +31,7 @@ enum {
 	FOLLOWERS_FIRST = 3, /* of the arguments */
 };
 
-static _Alignas(UNIT) uint8_t batch[BATCH_SIZE]; /* begins with its size */
+static alignas(UNIT) uint8_t batch[BATCH_SIZE]; /* begins with its size */
 static int journal;
 static int followers[FOLLOWERS_MAX];
 static int followers_count;

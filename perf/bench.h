@@ -7,7 +7,6 @@
 #ifndef OSKR_PERF_BENCH_H
 #define OSKR_PERF_BENCH_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "crypto/crypto.h"

@@ -19,7 +19,6 @@
 #include <arpa/inet.h>
 #include <errno.h>
 #include <netinet/tcp.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -339,6 +338,15 @@ link_take(struct link *l)
 	return answers;
 }
 
+/* UINT32_MAX if the text is no such number. */
+static uint32_t
+number_of(const char *text)
+{
+	char *end;
+	unsigned long number = strtoul(text, &end, 10);
+	return end == text || *end != '\0' || number > UINT32_MAX ? UINT32_MAX : (uint32_t)number;
+}
+
 /* Returns the number of connections; 0: the arguments are bad. */
 static uint32_t
 arguments_take(int argc, char **argv)
@@ -348,11 +356,14 @@ arguments_take(int argc, char **argv)
 		return 0;
 	while (verb < VERBS_COUNT && strcmp(argv[1], verbs[verb]) != 0)
 		verb++;
-	uint32_t count = (uint32_t)atoi(argv[3]);
-	keys_count = (uint32_t)atoi(argv[4]);
-	value_size = (uint32_t)atoi(argv[5]);
+	uint32_t count = number_of(argv[3]);
+	keys_count = number_of(argv[4]);
+	value_size = number_of(argv[5]);
 	uint32_t size_max = verb < REDIS_SET ? ETCD_SIZE_MAX : VALUE_SIZE_MAX;
-	bool valid = verb < VERBS_COUNT && keys_count > 0 && value_size <= size_max;
+	bool valid = verb < VERBS_COUNT && keys_count > 0 && keys_count < UINT32_MAX &&
+		     value_size <= size_max;
+	for (int i = PORTS_FIRST; i < argc; i++)
+		valid &= number_of(argv[i]) <= UINT16_MAX;
 	return valid && count <= CONNECTIONS_MAX ? count : 0;
 }
 
@@ -373,11 +384,11 @@ main(int argc, char **argv)
 	for (uint32_t i = 0; i < count; i++) {
 		struct epoll_event event = {.events = EPOLLIN, .data.u32 = i};
 		const char *port = argv[PORTS_FIRST + i % (uint32_t)(argc - PORTS_FIRST)];
-		begin(&links[i], (uint16_t)atoi(port));
+		begin(&links[i], (uint16_t)number_of(port));
 		epoll_ctl(epoll, EPOLL_CTL_ADD, links[i].socket, &event);
 	}
 	uint64_t begin_ns = systime_ns(CLOCK_MONOTONIC);
-	uint64_t end_ns = begin_ns + (uint64_t)(atof(argv[2]) * 1e9);
+	uint64_t end_ns = begin_ns + (uint64_t)(strtod(argv[2], nullptr) * 1e9);
 	uint64_t answers = 0;
 	for (uint32_t i = 0; i < count; i++)
 		ask(&links[i]);

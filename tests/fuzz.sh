@@ -45,7 +45,7 @@ refuse()
 configure()
 {
 	[[ ! -f $build/build.ninja ]] || return 0
-	CC="ccache clang" meson setup "$build" -Dfuzz=true --buildtype=plain -Doptimization=1 \
+	CC="ccache clang-22" meson setup "$build" -Dfuzz=true --buildtype=plain -Doptimization=1 \
 		-Db_sanitize=address,undefined -Db_lundef=false \
 		-Dc_args="-gline-tables-only -fsanitize=fuzzer-no-link -fno-sanitize-recover=undefined"
 }

@@ -48,7 +48,7 @@ while (($# > 0)); do
 	esac
 	shift
 done
-for tool in clang-tidy flake8 mypy ninja; do
+for tool in clang-tidy-22 flake8 mypy ninja; do
 	command -v "$tool" >/dev/null || {
 		echo "lint: $tool is missing; run as root: $PWD/deploy/setup.sh" >&2
 		exit 2
@@ -75,15 +75,14 @@ mapfile -t sources < <(newer '.[ch]' | grep -vE "$skipped")
 mapfile -t pythons < <(newer .py)
 failed=0
 
-# The build may be gcc's: clang knows not all of its options. One file a run: with several, clang-tidy
-# takes va_lists for uninitialized (LLVM's issue 40656). The analyzer gives a function up after a
-# quarter of the steps that it would take by itself: else it takes a quarter of all tests' time, for
-# no finding more.
+# The build may be gcc's: clang knows not all of its options. The analyzer gives a function up after
+# a quarter of the steps that it would take by itself: else it takes a quarter of all tests' time,
+# for no finding more.
 deep=(-Xclang -analyzer-config -Xclang "max-nodes=$steps")
 tidy()
 {
 	printf '%s\n' "${sources[@]}" | sed -n "/\\.$1\$/p" |
-		xargs -r -d '\n' -n 1 -P "$(nproc)" clang-tidy -p "$build/lint" --quiet "${@:2}" \
+		xargs -r -d '\n' -n 1 -P "$(nproc)" clang-tidy-22 -p "$build/lint" --quiet "${@:2}" \
 			--header-filter="$templates" --extra-arg=-Wno-ignored-optimization-argument \
 			--extra-arg=-Wno-unused-command-line-argument \
 			--extra-arg=-Wno-unknown-warning-option "${deep[@]/#/--extra-arg=}" 2>/dev/null

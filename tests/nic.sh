@@ -87,7 +87,7 @@ apart=(unshare --net)
 ((EUID == 0)) || apart+=(--map-root-user)
 "${apart[@]}" ip tuntap add probe mode tap || exit 77
 [[ -d $kernel ]] || kernel_fetch
-[[ -f $build/build.ninja ]] || CC="ccache cc" meson setup "$build" --buildtype=plain \
+[[ -f $build/build.ninja ]] || CC=$(deploy/compiler.sh) meson setup "$build" --buildtype=plain \
 	-Doptimization=1 -Dmarch=x86-64-v2 -Dtests=disabled -Dman=disabled -Dwerror=false \
 	-Dc_args=-DCURVE_COMPACT >/dev/null
 programs=(oskr-replica oskr-client)

@@ -66,7 +66,8 @@ refused()
 # Meson would remember the packages of an earlier run; ccache keeps the objects.
 rm -rf "$build"
 libraries_hide
-CC="ccache cc" meson setup "$build" --buildtype=release -Dstore=disabled "$@" >"$folder/setup" 2>&1 || {
+CC=$(deploy/compiler.sh) meson setup "$build" --buildtype=release -Dstore=disabled "$@" \
+	>"$folder/setup" 2>&1 || {
 	echo "no_store: meson setup failed: $(grep -im 1 'error:' "$folder/setup")" >&2
 	exit 2
 }

@@ -75,7 +75,7 @@ usage()
 	The last line is "N passed, N failed": meson's tests of all builds, and the
 	checks beside them as one each. What was skipped is listed above it.
 	Exit status: 0 nothing failed; 1 something did; 2 a bad option, or packages
-	are missing and you are not root.
+	are missing and you are not root, or GCC 16 is missing.
 	END
 }
 
@@ -180,10 +180,7 @@ configure()
 
 configure_gcc()
 {
-	local gcc=gcc
-	# Under the name that the quick start uses, its objects are found in the cache.
-	[[ ! $(command -v cc) -ef $(command -v gcc) ]] || gcc=cc
-	configure build-gcc $gcc --buildtype=release && ninja -C build-gcc lcore/metric_rules.h
+	configure build-gcc "$gcc" --buildtype=release && ninja -C build-gcc lcore/metric_rules.h
 }
 
 # Builds and runs the tests that the options of tests/tiers.py select, and adds their counts.
@@ -217,7 +214,7 @@ sanitize_addresses()
 {
 	local -x ASAN_OPTIONS=abort_on_error=1:detect_stack_use_after_return=1:strict_string_checks=1
 	local -x UBSAN_OPTIONS=halt_on_error=1:print_stacktrace=1
-	configure build-asan clang "${sanitizer_options[@]}" -Db_sanitize=address,undefined \
+	configure build-asan clang-22 "${sanitizer_options[@]}" -Db_sanitize=address,undefined \
 		-Ddebug_checks=true
 	suites "ASan and UBSan, $1" build-asan --tiers "$@"
 }
@@ -347,7 +344,7 @@ part_asan_long()
 part_tsan()
 {
 	local -x TSAN_OPTIONS=halt_on_error=1:second_deadlock_stack=1
-	configure build-tsan clang "${sanitizer_options[@]}" -Db_sanitize=thread
+	configure build-tsan clang-22 "${sanitizer_options[@]}" -Db_sanitize=thread
 	suites TSan build-tsan --suite tsan
 }
 
@@ -355,7 +352,7 @@ part_tsan()
 # is the same in clang's release build as in gcc's, if its hashes are.
 part_clang()
 {
-	configure build-clang clang --buildtype=release
+	configure build-clang clang-22 --buildtype=release
 	step "clang, all targets" ninja -C build-clang || return
 	suites "clang, release" build-clang --no-suites e2e simulated
 	step "the same hashes by gcc and clang" with_programs tests/sim/hash.sh \
@@ -452,6 +449,13 @@ setup_options=()
 ! has_part arm64 || setup_options+=(--cross)
 ! has_part image || setup_options+=(--image)
 deploy/setup.sh "${setup_options[@]}" </dev/null
+# Under the name that the quick start uses, its objects are found in the cache.
+gcc=$(CC='' deploy/compiler.sh)
+gcc=${gcc#ccache }
+if [[ $gcc == clang* ]]; then
+	echo "run: the tests need GCC 16 or later: install it as cc, gcc or gcc-16" >&2
+	exit 2
+fi
 own_release=$(sed -n 's/^VERSION_CODENAME=//p' /etc/os-release)
 
 counts=$(mktemp)

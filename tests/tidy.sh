@@ -102,7 +102,7 @@ check_protocol_boundary()
 			shared+=$(sed -n "s/^protocol_bases += '.*:\(.*\)'/|\1/p" "$folder/meson.build" | tr -d '\n')
 		printf '%s\n' "${sources[@]}" | grep "^$folder/" |
 			grep_files -nE '^[[:space:]]*#[[:space:]]*include' |
-			grep -vE "include[[:space:]]*(\"(engine/[^\"]*|protocols/($shared)/[^\"]*|$folder/[^\"]*|[^/\"]*)\"|<(assert|inttypes|limits|stdalign|stdbool|stddef|stdint|string)\.h>)" || true
+			grep -vE "include[[:space:]]*(\"(engine/[^\"]*|protocols/($shared)/[^\"]*|$folder/[^\"]*|[^/\"]*)\"|<(assert|inttypes|limits|stdalign|stdbool|stdckdint|stddef|stdint|string)\.h>)" || true
 	done
 }
 

@@ -2,8 +2,6 @@
 /* See inverse.h. */
 #include "crypto/curve/inverse.h"
 
-#include <stdbool.h>
-
 #include "crypto/curve/int128.h"
 
 enum { LIMBS = 5, BITS = 62 };

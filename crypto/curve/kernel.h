@@ -14,7 +14,6 @@
 #ifndef OSKR_CRYPTO_CURVE_KERNEL_H
 #define OSKR_CRYPTO_CURVE_KERNEL_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

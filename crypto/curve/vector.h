@@ -25,7 +25,6 @@
 #ifndef OSKR_CRYPTO_CURVE_VECTOR_H
 #define OSKR_CRYPTO_CURVE_VECTOR_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 /* Tests define CURVE_COMPACT where a compiler would take minutes to inline and unroll. */

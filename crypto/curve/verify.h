@@ -7,7 +7,6 @@
 #ifndef OSKR_CRYPTO_CURVE_VERIFY_H
 #define OSKR_CRYPTO_CURVE_VERIFY_H
 
-#include <assert.h>
 #include <string.h>
 
 #include "crypto/curve/kernel.h"

@@ -30,7 +30,7 @@ struct jacobian {
 
 /* The odd multiples of Q, then of lambda Q, and what brings a sum of them back to the curve. */
 struct odds {
-	_Alignas(64) uint64_t rows[VEC_LANES][2 * ANY_ODDS][8];
+	alignas(64) uint64_t rows[VEC_LANES][2 * ANY_ODDS][8];
 	struct field scale;
 };
 

@@ -14,8 +14,6 @@
 #ifndef OSKR_ENGINE_MESSAGE_H
 #define OSKR_ENGINE_MESSAGE_H
 
-#include <assert.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -7,7 +7,6 @@
 #ifndef OSKR_ENGINE_PACK_H
 #define OSKR_ENGINE_PACK_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <string.h>
 

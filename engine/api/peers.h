@@ -7,7 +7,6 @@
 #ifndef OSKR_ENGINE_PEERS_H
 #define OSKR_ENGINE_PEERS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "engine/base/replica_set.h"

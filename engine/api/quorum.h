@@ -6,7 +6,6 @@
 #ifndef OSKR_ENGINE_QUORUM_H
 #define OSKR_ENGINE_QUORUM_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "engine/base/replica_set.h"

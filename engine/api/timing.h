@@ -3,7 +3,6 @@
 #ifndef OSKR_ENGINE_TIMING_H
 #define OSKR_ENGINE_TIMING_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* Round trips that are added to each default. */

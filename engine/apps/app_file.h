@@ -7,8 +7,6 @@
 #ifndef OSKR_ENGINE_APP_FILE_H
 #define OSKR_ENGINE_APP_FILE_H
 
-#include <assert.h>
-
 #include "engine/oskr/app.h"
 #include "engine/state/app.h"
 

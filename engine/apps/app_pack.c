@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Gives another application the operations of a pack, and packs its results. One executor. */
 #include <errno.h>
-#include <stdalign.h>
 
 #include "engine/api/pack.h"
 #include "engine/state/app.h"

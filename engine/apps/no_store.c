@@ -13,7 +13,7 @@
 #include "engine/kv/kv_op.h"
 #include "engine/kv/kv_store.h"
 
-static _Noreturn void
+[[noreturn]] static void
 stop(void)
 {
 	/* Replicas on several lcores may get here, and only one thread may call exit(). */

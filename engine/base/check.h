@@ -8,7 +8,7 @@
 #define OSKR_ENGINE_CHECK_H
 
 /* Prints where and what, then aborts. */
-_Noreturn void check_failed(const char *file, int line, const char *condition);
+[[noreturn]] void check_failed(const char *file, int line, const char *condition);
 
 #define check(condition)                                              \
 	do {                                                          \

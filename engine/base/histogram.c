@@ -5,7 +5,7 @@
  */
 #include "engine/base/histogram.h"
 
-#include <assert.h>
+#include <stdckdint.h>
 #include <stddef.h>
 #include <string.h>
 
@@ -37,8 +37,7 @@ histogram_merge(struct histogram *into, const struct histogram *from)
 	check(into != from);
 	into->count += from->count;
 	into->sum_high_ns += from->sum_high_ns;
-	into->sum_high_ns +=
-	    __builtin_add_overflow(into->sum_low_ns, from->sum_low_ns, &into->sum_low_ns);
+	into->sum_high_ns += ckd_add(&into->sum_low_ns, into->sum_low_ns, from->sum_low_ns);
 	if (from->min_ns < into->min_ns)
 		into->min_ns = from->min_ns;
 	if (from->max_ns > into->max_ns)

@@ -10,6 +10,7 @@
 #ifndef OSKR_ENGINE_HISTOGRAM_H
 #define OSKR_ENGINE_HISTOGRAM_H
 
+#include <stdckdint.h>
 #include <stdint.h>
 #include <stdio.h>
 
@@ -53,7 +54,7 @@ histogram_record_many(struct histogram *h, uint64_t value_ns, uint64_t count)
 {
 	uint64_t bounded_ns = value_ns < HISTOGRAM_VALUE_MAX ? value_ns : HISTOGRAM_VALUE_MAX;
 	h->count += count;
-	h->sum_high_ns += __builtin_add_overflow(h->sum_low_ns, value_ns * count, &h->sum_low_ns);
+	h->sum_high_ns += ckd_add(&h->sum_low_ns, h->sum_low_ns, value_ns * count);
 	h->min_ns = value_ns < h->min_ns ? value_ns : h->min_ns;
 	h->max_ns = value_ns > h->max_ns ? value_ns : h->max_ns;
 	h->buckets[histogram_bucket(bounded_ns)] += count;

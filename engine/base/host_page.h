@@ -3,7 +3,6 @@
 #ifndef OSKR_ENGINE_HOST_PAGE_H
 #define OSKR_ENGINE_HOST_PAGE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/mman.h>
 #include <unistd.h>

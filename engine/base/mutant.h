@@ -7,8 +7,6 @@
 #ifndef OSKR_ENGINE_MUTANT_H
 #define OSKR_ENGINE_MUTANT_H
 
-#include <stdbool.h>
-
 enum engine_mutant {
 	BFT_RIGHT,		 /* no rule is broken */
 	ENGINE_UNDO_OVERWRITES,	 /* a full undo log drops its oldest checkpoints */

@@ -3,7 +3,7 @@
 #include "engine/base/phases.h"
 
 #ifdef OSKR_PHASES
-_Thread_local struct phases *phases_here;
+thread_local struct phases *phases_here;
 #endif
 
 const char *

@@ -11,7 +11,6 @@
 #ifndef OSKR_ENGINE_PHASES_H
 #define OSKR_ENGINE_PHASES_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -46,7 +45,7 @@ const char *phase_name(uint32_t phase);
 #ifdef OSKR_PHASES
 
 /* The calling thread's; NULL: nobody counts. */
-extern _Thread_local struct phases *phases_here;
+extern thread_local struct phases *phases_here;
 
 static inline void
 phases_follow(struct phases *p)

@@ -6,7 +6,7 @@
 
 enum { PERIOD_US = 500 };
 
-_Thread_local struct pulse pulse;
+thread_local struct pulse pulse;
 
 void
 pulse_fire(void)

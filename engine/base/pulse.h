@@ -14,7 +14,7 @@ struct pulse {
 	void *self; /* NULL: nobody is called */
 };
 
-extern _Thread_local struct pulse pulse __attribute__((tls_model("initial-exec")));
+extern thread_local struct pulse pulse __attribute__((tls_model("initial-exec")));
 
 __attribute__((cold)) void pulse_fire(void);
 

@@ -6,7 +6,6 @@
 #ifndef OSKR_ENGINE_BASE_REPLAY_H
 #define OSKR_ENGINE_BASE_REPLAY_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum { REPLAY_WINDOW = 64 };

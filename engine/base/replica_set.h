@@ -10,7 +10,6 @@
 #ifndef OSKR_ENGINE_REPLICA_SET_H
 #define OSKR_ENGINE_REPLICA_SET_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* Aligned like the 64-bit fields around it. */

@@ -9,7 +9,6 @@
 #ifndef OSKR_ENGINE_WHEEL_H
 #define OSKR_ENGINE_WHEEL_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <string.h>
 

@@ -13,7 +13,6 @@
 #define OSKR_ENGINE_DISK_H
 
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 enum {

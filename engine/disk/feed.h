@@ -14,7 +14,6 @@
 #ifndef OSKR_ENGINE_FEED_H
 #define OSKR_ENGINE_FEED_H
 
-#include <stdalign.h>
 #include <stdatomic.h>
 
 #include "engine/api/message.h"

@@ -23,7 +23,6 @@
 #ifndef OSKR_ENGINE_JOURNAL_H
 #define OSKR_ENGINE_JOURNAL_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "engine/disk/disk.h"

@@ -8,7 +8,6 @@
 #ifndef OSKR_ENGINE_JOURNAL_BLOCK_H
 #define OSKR_ENGINE_JOURNAL_BLOCK_H
 
-#include <assert.h>
 #include <stddef.h>
 
 #include "engine/disk/journal.h"

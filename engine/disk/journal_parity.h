@@ -51,7 +51,7 @@ struct parity_slot {
 
 /* The writer. Allocated with the alignment of DISK_UNIT. */
 struct parity {
-	_Alignas(DISK_UNIT) struct parity_slot open; /* the stripe that is being filled */
+	alignas(DISK_UNIT) struct parity_slot open; /* the stripe that is being filled */
 	struct parity_slot queue[PARITY_QUEUE];
 	struct parity_slot anchor; /* on its way to the disk */
 	_Atomic int results[PARITY_QUEUE];

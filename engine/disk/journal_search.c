@@ -35,7 +35,7 @@ journal_search_complain(
 static uint32_t
 count_peek(const struct disk *disk, uint32_t file, uint64_t size)
 {
-	_Alignas(DISK_UNIT) union {
+	alignas(DISK_UNIT) union {
 		struct journal_header header;
 		uint8_t bytes[DISK_UNIT];
 	} first;

@@ -24,7 +24,7 @@ enum {
 	ALLOCATION_SIZE = 32 << 20, /* the most that one task allocates */
 };
 
-static _Alignas(DISK_UNIT) uint8_t zeroes[FILL_SIZE];
+static alignas(DISK_UNIT) uint8_t zeroes[FILL_SIZE];
 
 static uint64_t
 smaller(uint64_t a, uint64_t b)

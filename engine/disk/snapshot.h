@@ -13,8 +13,6 @@
 #ifndef OSKR_ENGINE_SNAPSHOT_H
 #define OSKR_ENGINE_SNAPSHOT_H
 
-#include <assert.h>
-
 #include "engine/disk/journal.h"
 #include "engine/state/state.h"
 

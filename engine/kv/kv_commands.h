@@ -7,7 +7,6 @@
 #ifndef OSKR_ENGINE_KV_COMMANDS_H
 #define OSKR_ENGINE_KV_COMMANDS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* Ends a message that begins with what was asked for. */

@@ -14,7 +14,6 @@
 #ifndef OSKR_ENGINE_KV_COMPACT_H
 #define OSKR_ENGINE_KV_COMPACT_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum {

@@ -14,7 +14,6 @@
 #ifndef OSKR_ENGINE_KV_HEAP_H
 #define OSKR_ENGINE_KV_HEAP_H
 
-#include <assert.h>
 #include <stdint.h>
 
 #include "engine/kv/kv_growth.h"

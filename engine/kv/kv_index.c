@@ -65,8 +65,9 @@ kv_index_hash(const struct kv_index *index, const struct kv_key *key)
 	uint64_t hash = index->seed ^ salts[0];
 	uint32_t at = 0;
 	uint64_t words[2];
-	for (; key->size - at >= sizeof(words); at += (uint32_t)sizeof(words)) {
-		memcpy(words, key->bytes + at, sizeof(words));
+	constexpr uint32_t step = sizeof(words);
+	for (; key->size - at >= step; at += step) {
+		memcpy(words, key->bytes + at, step);
 		hash = fold(words[0] ^ index->seed ^ salts[1], words[1] ^ hash);
 	}
 	/* The rest, with zeroes behind it. A memcpy() of variable size would cost more than the

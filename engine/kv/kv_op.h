@@ -18,7 +18,6 @@
 #ifndef OSKR_ENGINE_KV_OP_H
 #define OSKR_ENGINE_KV_OP_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <string.h>
 

@@ -3,7 +3,6 @@
 #ifndef OSKR_CLIENT_KV_TOOL_H
 #define OSKR_CLIENT_KV_TOOL_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "engine/liboskr/oskr.h"

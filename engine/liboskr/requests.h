@@ -7,7 +7,6 @@
 #ifndef OSKR_CLIENT_REQUESTS_H
 #define OSKR_CLIENT_REQUESTS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "engine/liboskr/oskr.h"

@@ -5,7 +5,6 @@
  */
 #include "engine/load/history.h"
 
-#include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>

@@ -17,7 +17,6 @@
 #ifndef OSKR_ENGINE_HISTORY_H
 #define OSKR_ENGINE_HISTORY_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>

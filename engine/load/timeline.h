@@ -10,8 +10,6 @@
 #ifndef OSKR_ENGINE_TIMELINE_H
 #define OSKR_ENGINE_TIMELINE_H
 
-#include <stdbool.h>
-
 #include "engine/base/histogram.h"
 
 enum { TIMELINE_STEP_NS = 100000000, TIMELINE_STEPS_MAX = 3000 };

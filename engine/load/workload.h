@@ -55,7 +55,6 @@
 #ifndef OSKR_ENGINE_WORKLOAD_H
 #define OSKR_ENGINE_WORKLOAD_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum {

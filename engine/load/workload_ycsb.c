@@ -12,7 +12,6 @@
  */
 #include "engine/load/workload_ycsb.h"
 
-#include <assert.h>
 #include <stddef.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -3,8 +3,6 @@
 #ifndef OSKR_ENGINE_WORKLOAD_YCSB_H
 #define OSKR_ENGINE_WORKLOAD_YCSB_H
 
-#include <stdbool.h>
-
 #include "engine/load/workload.h"
 
 /* Whether the name is one of theirs. */

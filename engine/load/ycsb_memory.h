@@ -7,8 +7,6 @@
 #ifndef OSKR_ENGINE_YCSB_MEMORY_H
 #define OSKR_ENGINE_YCSB_MEMORY_H
 
-#include <assert.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "engine/load/ycsb_value.h"

@@ -7,7 +7,6 @@
 #ifndef OSKR_ENGINE_YCSB_ORDER_H
 #define OSKR_ENGINE_YCSB_ORDER_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

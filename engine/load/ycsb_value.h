@@ -15,7 +15,6 @@
 #define OSKR_ENGINE_YCSB_VALUE_H
 
 #include <endian.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <string.h>
 

@@ -6,8 +6,6 @@
  */
 #include "engine/load/zipf.h"
 
-#include <assert.h>
-
 #include "engine/base/check.h"
 
 /* Items whose terms are added one by one: beyond, the formula's error is below 1e-14. */

@@ -19,7 +19,6 @@
 #ifndef OSKR_ENGINE_AUDIT_H
 #define OSKR_ENGINE_AUDIT_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "config/limits.h"

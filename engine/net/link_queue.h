@@ -8,7 +8,6 @@
 #ifndef OSKR_ENGINE_LINK_QUEUE_H
 #define OSKR_ENGINE_LINK_QUEUE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "engine/net/link_model.h"

@@ -23,7 +23,6 @@
 #ifndef OSKR_ENGINE_ROSTER_H
 #define OSKR_ENGINE_ROSTER_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "engine/net/audit.h"

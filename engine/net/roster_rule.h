@@ -7,7 +7,6 @@
 #ifndef OSKR_ENGINE_ROSTER_RULE_H
 #define OSKR_ENGINE_ROSTER_RULE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* How long a directory that could go on waits for the peers that are silent. */

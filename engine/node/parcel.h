@@ -16,8 +16,6 @@
 #ifndef OSKR_ENGINE_PARCEL_H
 #define OSKR_ENGINE_PARCEL_H
 
-#include <stdalign.h>
-
 #include "engine/api/protocol.h"
 #include "engine/net/slice.h"
 

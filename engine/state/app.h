@@ -10,7 +10,6 @@
 #ifndef OSKR_ENGINE_APP_H
 #define OSKR_ENGINE_APP_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -13,8 +13,6 @@
 #ifndef OSKR_ENGINE_EXECUTOR_H
 #define OSKR_ENGINE_EXECUTOR_H
 
-#include <stdalign.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "engine/api/batch.h"

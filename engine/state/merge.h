@@ -10,7 +10,6 @@
 #ifndef OSKR_ENGINE_MERGE_H
 #define OSKR_ENGINE_MERGE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "engine/api/outbox.h"

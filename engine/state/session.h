@@ -14,8 +14,6 @@
 #ifndef OSKR_ENGINE_SESSION_H
 #define OSKR_ENGINE_SESSION_H
 
-#include <assert.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "engine/state/state.h"

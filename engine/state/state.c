@@ -2,7 +2,6 @@
 /* Pages, their undo log, and their transfer. See state.h. The executor's core. */
 #include "engine/state/state.h"
 
-#include <assert.h>
 #include <string.h>
 
 #include "engine/base/check.h"

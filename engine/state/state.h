@@ -38,7 +38,6 @@
 #ifndef OSKR_ENGINE_STATE_H
 #define OSKR_ENGINE_STATE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The digests of blocks, and when they are brought up to date. See state.h. The executor's core. */
-#include <assert.h>
 #include <string.h>
 
 #include "engine/base/check.h"

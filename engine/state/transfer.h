@@ -43,8 +43,6 @@
 #ifndef OSKR_ENGINE_TRANSFER_H
 #define OSKR_ENGINE_TRANSFER_H
 
-#include <assert.h>
-
 #include "engine/api/protocol.h"
 #include "engine/base/replay.h"
 #include "engine/state/pipeline.h"

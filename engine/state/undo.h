@@ -13,7 +13,6 @@
 #ifndef OSKR_ENGINE_UNDO_H
 #define OSKR_ENGINE_UNDO_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -2,7 +2,6 @@
 /* The table of commands. See command.h. */
 #include "engine/store/command.h"
 
-#include <assert.h>
 #include <strings.h>
 
 #include "engine/store/store_decode.h"

@@ -52,7 +52,6 @@
 #ifndef OSKR_ENGINE_COMMAND_H
 #define OSKR_ENGINE_COMMAND_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <string.h>
 

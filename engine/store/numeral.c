@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <float.h>
 #include <math.h>
+#include <stdckdint.h>
 
 #include "engine/base/check.h"
 
@@ -320,8 +321,8 @@ numeral_unsigned(enum commands_version version, const char *text, char **end, in
 	if (base == 16 && has_hex_prefix(at) && digit_of(at[2]) < 16)
 		at += 2;
 	for (; digit_of(*at) < (unsigned)base; taken = ++at) {
-		overflows |= __builtin_mul_overflow(value, base, &value);
-		overflows |= __builtin_add_overflow(value, digit_of(*at), &value);
+		overflows |= ckd_mul(&value, value, base);
+		overflows |= ckd_add(&value, value, digit_of(*at));
 	}
 	if (end != NULL)
 		*end = (char *)taken;

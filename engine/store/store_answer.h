@@ -7,7 +7,6 @@
 #ifndef OSKR_ENGINE_STORE_ANSWER_H
 #define OSKR_ENGINE_STORE_ANSWER_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <string.h>
 

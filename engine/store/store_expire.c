@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Commands on the time that keys have. The executor's core. */
+#include <stdckdint.h>
 #include <stdio.h>
 
 #include "engine/state/agreed_time.h"
@@ -12,8 +13,7 @@ static bool
 moment(const struct store_call *c, int64_t number, const struct store_time *time, int64_t *ms)
 {
 	int64_t base = time->absolute ? 0 : (int64_t)c->store->now_ms;
-	return !__builtin_mul_overflow(number, time->seconds ? 1000 : 1, ms) &&
-	       !__builtin_add_overflow(*ms, base, ms);
+	return !ckd_mul(ms, number, time->seconds ? 1000 : 1) && !ckd_add(ms, *ms, base);
 }
 
 static void

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Commands on hashes. The executor's core. */
 #include <math.h>
+#include <stdckdint.h>
 #include <stdio.h>
 
 #include "engine/store/store_collection.h"
@@ -247,7 +248,7 @@ store_hincrby(struct store_call *c)
 			return;
 		}
 	}
-	if (__builtin_add_overflow(number, step, &number)) {
+	if (ckd_add(&number, number, step)) {
 		answer_text(&c->answer, "-ERR increment or decrement would overflow\r\n");
 		return;
 	}

@@ -3,6 +3,7 @@
 #include <ctype.h>
 #include <errno.h>
 #include <math.h>
+#include <stdckdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -28,8 +29,7 @@ store_integer(const uint8_t *bytes, uint32_t size, int64_t *number)
 		return false;
 	for (; at < size; at++) {
 		uint32_t digit = (uint32_t)bytes[at] - '0';
-		if (digit > 9 || __builtin_mul_overflow(value, 10, &value) ||
-		    __builtin_add_overflow(value, digit, &value))
+		if (digit > 9 || ckd_mul(&value, value, 10) || ckd_add(&value, value, digit))
 			return false;
 	}
 	if (value > (uint64_t)INT64_MAX + (negative ? 1 : 0))
@@ -117,7 +117,7 @@ add(struct store_call *c, int64_t step)
 		value = store_value_text(c, place.record, text, sizeof(text));
 	if (!store_integer_of(c, &value, &number))
 		return;
-	if (__builtin_add_overflow(number, step, &number)) {
+	if (ckd_add(&number, number, step)) {
 		answer_text(&c->answer, "-ERR increment or decrement would overflow\r\n");
 		return;
 	}

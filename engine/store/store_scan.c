@@ -5,6 +5,7 @@
  * memory, and whatever is there from the first call to the last is returned. KEYS goes
  * through the tree, and there only through what begins as the pattern does.
  */
+#include <stdckdint.h>
 #include <stdio.h>
 
 #include "engine/store/store_collection.h"
@@ -238,8 +239,7 @@ cursor_read(const struct command_argument *argument, uint64_t *cursor)
 	*cursor = 0;
 	for (uint32_t i = 0; i < argument->size; i++) {
 		uint32_t digit = (uint32_t)argument->bytes[i] - '0';
-		if (digit > 9 || __builtin_mul_overflow(*cursor, 10, cursor) ||
-		    __builtin_add_overflow(*cursor, digit, cursor))
+		if (digit > 9 || ckd_mul(cursor, *cursor, 10) || ckd_add(cursor, *cursor, digit))
 			return false;
 	}
 	return argument->size > 0;

@@ -3,7 +3,6 @@
 #include "engine/store/workspace.h"
 
 #include <pthread.h>
-#include <stdalign.h>
 #include <stdatomic.h>
 #include <sys/mman.h>
 
@@ -26,8 +25,8 @@ static pthread_mutex_t opening = PTHREAD_MUTEX_INITIALIZER;
 static uint32_t stores_count;
 static atomic_uint mapped_count;
 
-static _Thread_local uint32_t own_index; /* of the slot that this thread has, or had last */
-static _Thread_local uint32_t own_depth;
+static thread_local uint32_t own_index; /* of the slot that this thread has, or had last */
+static thread_local uint32_t own_depth;
 
 /*
  * Asks for aligned addresses below the kernel's own choice, and then above it. Cutting one out of a

@@ -14,7 +14,6 @@
 #ifndef OSKR_LCORE_DATA_H
 #define OSKR_LCORE_DATA_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "crypto/keys.h"

@@ -3,8 +3,6 @@
 #ifndef OSKR_LCORE_DATA_COPY_H
 #define OSKR_LCORE_DATA_COPY_H
 
-#include <stdbool.h>
-
 /*
  * Copies the manifest, the chain and DATA/REPLICA to DATA/NAME, which appears whole and durable or
  * not at all. Holes stay holes. It takes a quarter of the free space at most, so that the store

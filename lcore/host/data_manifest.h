@@ -6,7 +6,6 @@
 #ifndef OSKR_LCORE_DATA_MANIFEST_H
 #define OSKR_LCORE_DATA_MANIFEST_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 

@@ -45,7 +45,7 @@ struct disk_thread {
 
 struct disk_real {
 	/* Writes so far: taken by a thread, and done; ... */
-	_Alignas(LINE) _Atomic uint64_t taken;
+	alignas(LINE) _Atomic uint64_t taken;
 	_Atomic uint64_t done;
 	_Atomic uint64_t active_ns; /* when a write began or ended last */
 	_Atomic uint64_t write_ns;  /* that one takes, about */

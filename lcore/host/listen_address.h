@@ -6,7 +6,6 @@
 #ifndef OSKR_LCORE_LISTEN_ADDRESS_H
 #define OSKR_LCORE_LISTEN_ADDRESS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/socket.h>
 

@@ -8,7 +8,6 @@
 #define OSKR_LCORE_MACHINE_H
 
 #include <sched.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 /* Texts are printable ASCII; "unknown" where the machine does not say. */

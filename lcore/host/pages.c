@@ -2,7 +2,6 @@
 /* See pages.h. Main thread only. */
 #include "lcore/host/pages.h"
 
-#include <stdbool.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/mman.h>

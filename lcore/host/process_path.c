@@ -7,7 +7,6 @@
 #include <linux/if_packet.h>
 #include <net/ethernet.h>
 #include <rte_ethdev.h>
-#include <stdbool.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <unistd.h>

@@ -20,7 +20,6 @@
 #ifndef OSKR_LCORE_PROCESS_STATE_H
 #define OSKR_LCORE_PROCESS_STATE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum { PROCESS_STATE_ERROR_SIZE = 512 };

@@ -2,7 +2,6 @@
 /* See signals.h. Everything that the handler does is safe in a signal handler. */
 #include "lcore/host/signals.h"
 
-#include <assert.h>
 #include <errno.h>
 #include <signal.h>
 #include <stddef.h>

@@ -9,7 +9,6 @@
 #define OSKR_LCORE_SIGNALS_H
 
 #include <stdatomic.h>
-#include <stdbool.h>
 
 /* Keeps SIGUSR1 from ending a program that has not called signals_open() yet. */
 void signals_prepare(void);

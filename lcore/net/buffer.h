@@ -8,7 +8,6 @@
 #define OSKR_LCORE_BUFFER_H
 
 #include <rte_mbuf.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #if defined(__SANITIZE_ADDRESS__)

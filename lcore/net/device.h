@@ -19,7 +19,6 @@
 #define OSKR_LCORE_DEVICE_H
 
 #include <rte_ether.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "config/limits.h"

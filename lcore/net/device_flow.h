@@ -9,7 +9,6 @@
 #define OSKR_LCORE_DEVICE_FLOW_H
 
 #include <rte_ether.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 /* False: the device takes no such rule, and frames land where it likes. */

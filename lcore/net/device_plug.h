@@ -7,7 +7,6 @@
 #ifndef OSKR_LCORE_DEVICE_PLUG_H
 #define OSKR_LCORE_DEVICE_PLUG_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -11,7 +11,7 @@
 #include <stdatomic.h>
 
 struct driver_lcore {
-	_Alignas(64) atomic_bool inside; /* a burst */
+	alignas(64) atomic_bool inside; /* a burst */
 };
 
 extern struct driver_lcore driver_lcores[RTE_MAX_LCORE];

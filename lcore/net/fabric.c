@@ -5,7 +5,6 @@
 #include <rte_errno.h>
 #include <rte_malloc.h>
 #include <rte_thash.h>
-#include <stdalign.h>
 #include <string.h>
 
 #include "engine/base/check.h"

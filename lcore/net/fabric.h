@@ -15,7 +15,6 @@
 #define OSKR_LCORE_FABRIC_H
 
 #include <rte_ether.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "lcore/net/port.h"

@@ -13,12 +13,10 @@
 #ifndef OSKR_LCORE_FRAME_H
 #define OSKR_LCORE_FRAME_H
 
-#include <assert.h>
 #include <rte_ether.h>
 #include <rte_ip.h>
 #include <rte_mbuf.h>
 #include <rte_udp.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -7,7 +7,6 @@
 #define OSKR_LCORE_PORT_H
 
 #include <rte_mbuf.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 struct link_node;

@@ -28,8 +28,6 @@
 #ifndef OSKR_LCORE_STEER_H
 #define OSKR_LCORE_STEER_H
 
-#include <stdalign.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "config/limits.h"

@@ -12,7 +12,6 @@
 #ifndef OSKR_LCORE_BUSY_H
 #define OSKR_LCORE_BUSY_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct busy {

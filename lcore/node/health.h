@@ -7,7 +7,6 @@
 #ifndef OSKR_LCORE_HEALTH_H
 #define OSKR_LCORE_HEALTH_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "engine/base/replica_set.h"

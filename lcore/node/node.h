@@ -21,7 +21,6 @@
 #define OSKR_LCORE_NODE_H
 
 #include <stdatomic.h>
-#include <stdbool.h>
 
 #include "config/memory.h"
 #include "engine/node/client.h"

@@ -10,7 +10,6 @@
 #ifndef OSKR_LCORE_RECLAIM_H
 #define OSKR_LCORE_RECLAIM_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct replica;

@@ -8,8 +8,6 @@
 #ifndef OSKR_LCORE_HTTP_GUARD_H
 #define OSKR_LCORE_HTTP_GUARD_H
 
-#include <stdbool.h>
-
 enum {
 	HTTP_GUARD_WAITING_MAX = 48, /* connections without a whole request */
 	HTTP_GUARD_PER_ADDRESS = 16, /* of those, so that one host displaces only its own */

@@ -3,7 +3,6 @@
 #include "lcore/report/metrics.h"
 
 #include <regex.h>
-#include <stdbool.h>
 #include <stdlib.h>
 #include <string.h>
 

@@ -4,6 +4,7 @@
  * thread; reads single words that lcores write, so figures of one answer may be a burst
  * apart from each other.
  */
+#include <stdckdint.h>
 #include <stdio.h>
 
 #include "lcore/report/counts.h"
@@ -89,8 +90,8 @@ histogram_read(struct histogram *into, const struct histogram *from)
 	uint64_t low_ns = READ(from->sum_low_ns);
 	into->min_ns = min_ns < into->min_ns ? min_ns : into->min_ns;
 	into->max_ns = max_ns > into->max_ns ? max_ns : into->max_ns;
-	into->sum_high_ns += READ(from->sum_high_ns) +
-			     __builtin_add_overflow(into->sum_low_ns, low_ns, &into->sum_low_ns);
+	into->sum_high_ns +=
+	    READ(from->sum_high_ns) + ckd_add(&into->sum_low_ns, into->sum_low_ns, low_ns);
 	for (uint32_t i = 0; i < HISTOGRAM_BUCKETS_COUNT; i++) {
 		uint64_t count = READ(from->buckets[i]);
 		into->buckets[i] += count;

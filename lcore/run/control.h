@@ -9,7 +9,6 @@
 #define OSKR_LCORE_CONTROL_H
 
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "engine/load/timeline.h"

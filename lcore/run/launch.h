@@ -16,7 +16,6 @@
 #ifndef OSKR_LCORE_LAUNCH_H
 #define OSKR_LCORE_LAUNCH_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "config/limits.h"

@@ -5,7 +5,6 @@
  * "Illegal instruction". Nothing here may need what is looked for: general registers alone, no
  * call into the program.
  */
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <string.h>

@@ -5,7 +5,6 @@
 
 #include <rte_interrupts.h>
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <sys/eventfd.h>
 #include <time.h>
 #include <unistd.h>

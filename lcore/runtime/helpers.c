@@ -35,15 +35,15 @@ struct caller {
 	uint32_t next; /* the helper that is invited first */
 	void (*job)(void *context, uint32_t i);
 	void *context;
-	_Alignas(LINE) _Atomic uint64_t ticket;
-	_Alignas(LINE) _Atomic uint32_t done;
+	alignas(LINE) _Atomic uint64_t ticket;
+	alignas(LINE) _Atomic uint32_t done;
 };
 
 struct helper {
 	struct helpers *helpers;
 	struct caller *joined; /* who may have more jobs; NULL: nobody is known to */
 	uint32_t index;
-	_Alignas(LINE) _Atomic uint64_t jobs;
+	alignas(LINE) _Atomic uint64_t jobs;
 };
 
 struct helpers {

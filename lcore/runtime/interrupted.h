@@ -12,7 +12,6 @@
 #ifndef OSKR_LCORE_INTERRUPTED_H
 #define OSKR_LCORE_INTERRUPTED_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "lcore/runtime/clock.h"

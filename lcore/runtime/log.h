@@ -7,7 +7,6 @@
 #ifndef OSKR_LCORE_LOG_H
 #define OSKR_LCORE_LOG_H
 
-#include <stdbool.h>
 #include <stdio.h>
 
 /* Replaces both streams, once. Call it before the thread is bound to a CPU. False: it cannot. */

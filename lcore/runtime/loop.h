@@ -16,7 +16,6 @@
 #define OSKR_LCORE_LOOP_H
 
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "engine/base/phases.h"

@@ -8,7 +8,6 @@
 #ifndef OSKR_LCORE_OUTAGE_H
 #define OSKR_LCORE_OUTAGE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum {

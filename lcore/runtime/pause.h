@@ -8,7 +8,6 @@
 #ifndef OSKR_LCORE_PAUSE_H
 #define OSKR_LCORE_PAUSE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum { PAUSE_TIMEOUT_SHARE = 8 }; /* one pause counts for at most this part of a view timeout */

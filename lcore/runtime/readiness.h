@@ -7,7 +7,6 @@
 #define OSKR_LCORE_READINESS_H
 
 #include <rte_cycles.h>
-#include <stdbool.h>
 
 /* Zero: no sleeper vouches for the descriptor, so it is read in every round. */
 struct readiness {

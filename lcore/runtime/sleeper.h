@@ -8,9 +8,7 @@
 #define OSKR_LCORE_SLEEPER_H
 
 #include <poll.h>
-#include <stdalign.h>
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "config/limits.h"

@@ -15,7 +15,6 @@
 #include <rte_telemetry.h>
 #include <rte_version.h>
 #include <stdarg.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

@@ -15,7 +15,6 @@
 #ifndef OSKR_LCORE_TRACE_H
 #define OSKR_LCORE_TRACE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "engine/api/outbox.h"

@@ -2,7 +2,6 @@
 /* See hub.h. Pure; the switch's lcore. */
 #include "lcore/switch/hub.h"
 
-#include <assert.h>
 #include <string.h>
 
 #include "engine/base/check.h"

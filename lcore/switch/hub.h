@@ -8,7 +8,6 @@
 #ifndef OSKR_LCORE_HUB_H
 #define OSKR_LCORE_HUB_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "config/net_names.h"

@@ -8,7 +8,6 @@
 #define OSKR_LCORE_HUB_PORT_H
 
 #include <rte_mbuf.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "config/error.h"

@@ -45,7 +45,7 @@ struct faulty {
 	struct queue late;
 };
 
-static _Thread_local struct faulty *running;
+static thread_local struct faulty *running;
 
 struct shard *__real_shard_open(const struct shard_config *config);
 struct shard *__wrap_shard_open(const struct shard_config *config);

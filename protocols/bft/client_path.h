@@ -8,8 +8,6 @@
 #ifndef OSKR_PROTOCOLS_BFT_CLIENT_PATH_H
 #define OSKR_PROTOCOLS_BFT_CLIENT_PATH_H
 
-#include <stdalign.h>
-
 #include "engine/api/client_slots.h"
 #include "protocols/bft/client.h"
 #include "protocols/bft/client_votes.h"

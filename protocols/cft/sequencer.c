@@ -21,7 +21,7 @@ struct waiting {
 	uint32_t count;
 	uint32_t size; /* bytes */
 	bool timed;    /* one of them asks for the time */
-	_Alignas(8) uint8_t bytes[WAITING_SIZE];
+	alignas(8) uint8_t bytes[WAITING_SIZE];
 };
 
 struct sequencer {

@@ -179,7 +179,7 @@ dispatch_is_due(uint64_t at_ns, const struct event *event)
 		const machine *r = self;                \
 		return value;                           \
 	}                                               \
-	static_assert(_Alignof(machine) > 0, "a complete type")
+	static_assert(alignof(machine) > 0, "a complete type")
 
 /*
  * Defines a machine.figures from a list of GAUGE() and COUNTER(). They read the machine's own
@@ -193,7 +193,7 @@ dispatch_is_due(uint64_t at_ns, const struct event *event)
 		for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++)               \
 			figures_add(list, rows[i].name, &rows[i].value, rows[i].adds_up); \
 	}                                                                                 \
-	static_assert(_Alignof(machine) > 0, "a complete type")
+	static_assert(alignof(machine) > 0, "a complete type")
 
 /* Other threads read figures. A computed one is written {name, PEEK(a) + PEEK(b), adds_up}. */
 #define PEEK(field)	     __atomic_load_n(&r->field, __ATOMIC_RELAXED)

@@ -8,6 +8,7 @@
 #define OSKR_PROTOCOLS_COMMON_PROGRESS_H
 
 #include "protocols/common/log.h"
+#include "protocols/common/numbers.h"
 
 enum {
 	PROGRESS_RANGE_MAX = 32,  /* entries that are asked for at once */

@@ -183,6 +183,7 @@ neobft_begin_advance(struct neobft *r, struct outbox *out)
 		}
 		return;
 	}
+	/* NOLINTNEXTLINE(clang-analyzer-deadcode.DeadStores): read by a mutant */
 	bool undone = !r->me.config.durable && r->executed != state.seq;
 	/* A new member may be fetching the epoch's opening state, which the holders will drop. */
 	bool baseless = r->start.rank == 0 && r->moving && is_held(r, state.rank);

@@ -102,6 +102,7 @@ echo_take(struct neobft *r, struct source *s, uint64_t life, const struct tick *
 	bool fresh = own && challenge > s->answered && challenge <= r->challenges;
 	if (own && ~challenge <= r->tick)
 		s->padding_tick = max_u64(s->padding_tick, ~challenge);
+	/* NOLINTNEXTLINE(clang-analyzer-deadcode.DeadStores): read by a mutant */
 	bool gone = r->me.now_ns - s->heard_ns > r->me.config.view_timeout_ns;
 	if (!fresh && (RULE(NEOBFT_TICKS_BELIEVED) || life == s->life || (life < s->life && !gone)))
 		return;

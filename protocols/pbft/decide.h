@@ -12,8 +12,6 @@
 #ifndef OSKR_PROTOCOLS_PBFT_DECIDE_H
 #define OSKR_PROTOCOLS_PBFT_DECIDE_H
 
-#include <assert.h>
-
 #include "engine/api/message.h"
 
 struct view_change_head {

@@ -14,7 +14,6 @@
 #ifndef OSKR_PROTOCOLS_PBFT_QSET_H
 #define OSKR_PROTOCOLS_PBFT_QSET_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum {

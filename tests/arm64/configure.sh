@@ -7,6 +7,8 @@ cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 
 packages=(libc6-dev libcunit1-dev libdpdk-dev libjansson-dev libmicrohttpd-dev libnuma-dev
 	libsecp256k1-dev libssl-dev liburing-dev)
+# clang takes the start files and the runtime library from Debian's gcc.
+packages+=("libgcc-$(/usr/bin/gcc -dumpversion)-dev")
 programs=({,perf/attack/}oskr-{cluster,replica,client,sequencer,switch,testbed} oskr-{data,sim}
 	perf/bench)
 
@@ -70,7 +72,7 @@ done
 [[ ! -f $build/build.ninja ]] || exit 0
 cat >"$build/cross.ini" <<END
 [binaries]
-c = ['ccache', 'aarch64-linux-gnu-gcc', '--sysroot=$sysroot']
+c = ['ccache', 'clang-22', '--target=aarch64-linux-gnu', '--sysroot=$sysroot']
 ar = 'aarch64-linux-gnu-ar'
 strip = 'aarch64-linux-gnu-strip'
 pkgconfig = 'pkg-config'

@@ -21,8 +21,8 @@ static const struct curve_point generator = {
     {0x59f2815b16f81798, 0x029bfcdb2dce28d9, 0x55a06295ce870b07, 0x79be667ef9dcbbac,
 	0x9c47d08ffb10d4b8, 0xfd17b448a6855419, 0x5da4fbfc0e1108a8, 0x483ada7726a3c465}};
 
-static _Alignas(64) uint64_t rows[CURVE_TABLE_SIZE(CURVE_SIGN_BITS) / 8];
-static _Alignas(64) uint64_t table[CURVE_TABLE_SIZE(CURVE_SIGN_BITS) / 8];
+static alignas(64) uint64_t rows[CURVE_TABLE_SIZE(CURVE_SIGN_BITS) / 8];
+static alignas(64) uint64_t table[CURVE_TABLE_SIZE(CURVE_SIGN_BITS) / 8];
 
 /* As kernel_portable.c does it. */
 static void

@@ -287,7 +287,7 @@ static void
 story_hostile(void)
 {
 	static const uint8_t bytes[MERKLE_HEAD_SIZE + 32 * MERKLE_DEPTH_MAX];
-	static const _Alignas(MESSAGE_ALIGNMENT) uint8_t large[8192];
+	static const alignas(MESSAGE_ALIGNMENT) uint8_t large[8192];
 	static const uint32_t keys[] = {
 	    0, 3, 4, 5, 65535, KEY_CLIENT, KEY_CLIENT + 5, KEY_CLIENT + 6, 1u << 31, UINT32_MAX};
 	static const uint32_t sizes[] = {0, 1, 63, 64, 65, 8192};
@@ -487,7 +487,7 @@ story_outline_full(void)
 		EACH = 4 * KEPT,
 		FIT = (OUTLINE_SIZE_MAX - BATCH_TIME_SIZE) / KEPT
 	};
-	static _Alignas(MESSAGE_ALIGNMENT) uint8_t batch[BATCH_TIME_SIZE + (FIT + 1) * EACH];
+	static alignas(MESSAGE_ALIGNMENT) uint8_t batch[BATCH_TIME_SIZE + (FIT + 1) * EACH];
 	const struct message_header request = {.size = EACH, .proof = PROOF_MAC};
 	batch_time_write(batch, 1);
 	for (uint32_t at = BATCH_TIME_SIZE; at < sizeof(batch); at += EACH)

@@ -410,7 +410,7 @@ same_bytes(void)
 static void
 tables(void)
 {
-	static _Alignas(64) uint64_t made[2][CURVE_TABLE_SIZE(CURVE_KEY_BITS) / 8];
+	static alignas(64) uint64_t made[2][CURVE_TABLE_SIZE(CURVE_KEY_BITS) / 8];
 	keys_open();
 	for (uint32_t k = 0; kernel_at(k) != NULL; k++) {
 		memset(made, 0, sizeof(made));

@@ -150,7 +150,7 @@ nothing_stays(void)
 static void
 nothing_derived_stays(void)
 {
-	static _Alignas(64) uint8_t stack[STACK_SIZE], before[STACK_SIZE];
+	static alignas(64) uint8_t stack[STACK_SIZE], before[STACK_SIZE];
 	static const uint32_t counts[] = {1, FEW, COUNT};
 	for (uint32_t k = 0; kernel_at(k) != NULL; k++) {
 		kernel = kernel_at(k);

@@ -16,7 +16,7 @@ enum { TEXT_SIZE_MAX = 1500, THREADS = 3 };
 /* Of all that messages_run() makes, with IPsec-MB. */
 static const uint32_t checksum_expected = 0xa1f49cda;
 
-static _Thread_local uint32_t allocations, locks;
+static thread_local uint32_t allocations, locks;
 static struct gcm gcm;
 
 struct outcome {

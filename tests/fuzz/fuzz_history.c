@@ -27,7 +27,7 @@ file_of_records(const uint8_t *body, size_t size, uint64_t count)
 		uint64_t dropped;
 	} header = {{'o', 's', 'k', 'r', 'h', 'i', 's', 't'}, HISTORY_VERSION, HISTORY_HEADER_SIZE,
 	    count, size, 0};
-	_Static_assert(sizeof(header) == HISTORY_HEADER_SIZE, "as in the file");
+	static_assert(sizeof(header) == HISTORY_HEADER_SIZE, "as in the file");
 	uint8_t *file = malloc(sizeof(header) + size);
 	check(file != NULL);
 	memcpy(file, &header, sizeof(header));

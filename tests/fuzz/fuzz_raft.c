@@ -24,7 +24,7 @@ struct datum {
 
 static struct protocol_config config;
 static struct fuzz_reader in;
-static _Alignas(64) uint8_t memory[MEMORY_SIZE];
+static alignas(64) uint8_t memory[MEMORY_SIZE];
 static struct raft *const r = (void *)memory;
 static struct outbox out;
 static struct claims claims;

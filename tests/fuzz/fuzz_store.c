@@ -26,7 +26,7 @@ struct world {
 	uint8_t *before;
 	uint8_t op[OP_SIZE];
 	uint32_t op_size;
-	_Alignas(16) uint8_t self[APP_SELF_SIZE_MAX];
+	alignas(16) uint8_t self[APP_SELF_SIZE_MAX];
 };
 
 /* A word that some command understands, a key, or bytes of the input. */

@@ -8,7 +8,6 @@
  * that it would have seen is hidden. One thread.
  */
 #include <sanitizer/asan_interface.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <string.h>

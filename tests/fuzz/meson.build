@@ -43,7 +43,7 @@ foreach name : protocol_folders
 endforeach
 
 if get_option('fuzz') and cc.get_id() != 'clang'
-  error('-Dfuzz=true needs clang (CC=clang meson setup ...): libFuzzer is a part of it')
+  error('-Dfuzz=true needs clang (CC=clang-22 meson setup ...): libFuzzer is a part of it')
 endif
 
 fuzz_wraps = []

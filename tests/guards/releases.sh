@@ -17,7 +17,9 @@ folder=$(mktemp -d -p /tmp)
 trap 'rm -rf "$folder"' EXIT
 
 tests/debian.sh "$other" engine/store/script/lua_link.sh "$folder/lua.o" /usr/lib/x86_64-linux-gnu
-tests/debian.sh "$other" cc -O1 -march=westmere -D_GNU_SOURCE -I. -o "$folder/driver" \
+read -ra compiler < <(tests/debian.sh "$other" deploy/compiler.sh)
+tests/debian.sh "$other" "${compiler[@]}" -std=gnu23 -O1 -march=westmere -D_GNU_SOURCE -I. \
+	-o "$folder/driver" \
 	tests/guards/command_stream.c engine/store/*.c engine/store/{acl,mail,script,stream}/*.c \
 	engine/kv/*.c engine/state/{state*,undo}.c engine/apps/app_kv.c engine/base/{check,pulse}.c \
 	"$folder/lua.o" -lm

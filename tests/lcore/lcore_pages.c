@@ -5,7 +5,6 @@
  */
 #include "lcore/host/pages.h"
 
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

@@ -257,7 +257,7 @@ enum { WRITES = 2 * DISK_URING_WRITES, WRITE_SIZE = 2 * DISK_UNIT, SKIPPED = 77 
 static bool
 burst_write(uint64_t limit)
 {
-	static _Alignas(DISK_UNIT) uint8_t bytes[WRITES + 1][WRITE_SIZE];
+	static alignas(DISK_UNIT) uint8_t bytes[WRITES + 1][WRITE_SIZE];
 	_Atomic int results[WRITES];
 	folder_make();
 	disk = disk_open(folder, error);

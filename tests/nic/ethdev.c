@@ -134,7 +134,7 @@ descriptors_take(struct descriptors *d)
 static uint16_t
 receive(void *self, struct rte_mbuf **frames, uint16_t count)
 {
-	static _Thread_local uint64_t lcore_calls;
+	static thread_local uint64_t lcore_calls;
 	struct queue *q = self;
 	struct wire_ring *ring = &nic.wire->rings[q - nic.queues];
 	uint16_t got = 0;

@@ -6,7 +6,6 @@
 #ifndef OSKR_TESTS_NIC_PROFILES_H
 #define OSKR_TESTS_NIC_PROFILES_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum key_way {

@@ -2,7 +2,6 @@
 /* See wire.h. */
 #include "tests/nic/wire.h"
 
-#include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <rte_thash.h>

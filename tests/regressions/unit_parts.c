@@ -51,7 +51,7 @@ request_arrive(struct member *me, struct requests *q, uint16_t client)
 static void
 evicted_relay(void)
 {
-	static _Alignas(64) uint8_t memory[MEMORY_SIZE];
+	static alignas(64) uint8_t memory[MEMORY_SIZE];
 	static struct member me;
 	static struct requests q;
 	const struct protocol_config config = {.replicas_count = 3,

@@ -97,7 +97,7 @@ clock_text(void)
 	return text;
 }
 
-static _Noreturn void
+[[noreturn]] static void
 fail(const char *what)
 {
 	char text[TEXT_SIZE];

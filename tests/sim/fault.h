@@ -9,7 +9,6 @@
 #ifndef OSKR_TESTS_SIM_FAULT_H
 #define OSKR_TESTS_SIM_FAULT_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 

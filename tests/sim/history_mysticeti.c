@@ -85,6 +85,7 @@ keep(struct packet **place, struct packet *packet)
 static struct packet **
 place_of(struct block_name name)
 {
+	check(name.author < AUTHORS);
 	if (set_has(puppets.backers, name.author))
 		name.lane = 0;
 	return &puppets.blocks[name.round % ROUNDS][name.author][name.lane];

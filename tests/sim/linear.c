@@ -15,7 +15,6 @@
  */
 #include "linear.h"
 
-#include <assert.h>
 #include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>

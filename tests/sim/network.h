@@ -7,7 +7,6 @@
 #ifndef OSKR_TESTS_SIM_NETWORK_H
 #define OSKR_TESTS_SIM_NETWORK_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* What was sent, once; freed with its last arrival. */

@@ -8,7 +8,6 @@
 #ifndef OSKR_TESTS_SIM_ORACLE_H
 #define OSKR_TESTS_SIM_ORACLE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "config/limits.h"

@@ -6,7 +6,6 @@
 #ifndef OSKR_TESTS_SIM_RULES_H
 #define OSKR_TESTS_SIM_RULES_H
 
-#include <stdbool.h>
 #include <stdio.h>
 
 /* One line per rule: its name, its mode, and the options under which seeds notice it. */

@@ -196,7 +196,7 @@ phase_play(struct sim *sim, uint64_t depth)
 	return novelty_end(sim);
 }
 
-static _Noreturn void
+[[noreturn]] static void
 branch_heal(struct sim *sim, enum search_liars liars)
 {
 	uint64_t events = sim->report->events;
@@ -210,7 +210,7 @@ branch_heal(struct sim *sim, enum search_liars liars)
 	_exit(EXIT_SUCCESS);
 }
 
-static _Noreturn void
+[[noreturn]] static void
 walk(struct sim *sim)
 {
 	uint64_t begun = shared->effort;
@@ -238,7 +238,7 @@ walk(struct sim *sim)
 }
 
 /* Depth first: each process tries all choices for one round, in a copy each. */
-static _Noreturn void
+[[noreturn]] static void
 enumerate(struct sim *sim)
 {
 	uint32_t choices = search_twins_choices();

@@ -483,7 +483,7 @@ struct sim {
 void sim_run(const struct sim_config *config, struct sim_report *report);
 
 /* Ends the run with a violation. */
-_Noreturn void sim_fail(struct sim *sim, const char *format, ...)
+[[noreturn]] void sim_fail(struct sim *sim, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 
 /* Begins and ends one epoch of a run. */

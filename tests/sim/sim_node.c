@@ -43,7 +43,7 @@ static struct sim_node *running; /* the node whose burst it is */
 
 struct envelope {
 	struct packet *large; /* a copy of the message that it stands for, until that may leave */
-	_Alignas(16) uint8_t bytes[];
+	alignas(16) uint8_t bytes[];
 };
 
 /*

@@ -73,7 +73,7 @@ static struct {
 } tally[2];
 
 static struct replica reader;
-static __typeof__(replay_tail) *tail_read = replay_tail;
+static typeof(replay_tail) *tail_read = replay_tail;
 
 /* ---- The application --------------------------------------------------------------- */
 
@@ -132,8 +132,8 @@ reply_take(struct workload *w, uint32_t slot, const uint8_t *result, uint32_t si
 }
 
 /* The linker puts these two between the simulator and the engine. */
-__typeof__(plan_make) __real_plan_make, __wrap_plan_make;
-__typeof__(workload_open) __real_workload_open, __wrap_workload_open;
+typeof(plan_make) __real_plan_make, __wrap_plan_make;
+typeof(workload_open) __real_workload_open, __wrap_workload_open;
 
 void
 __wrap_plan_make(struct plan *plan, const struct plan_input *input)

@@ -8,7 +8,6 @@
 #ifndef OSKR_TESTS_SIM_VOTES_H
 #define OSKR_TESTS_SIM_VOTES_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* Two words a promise: 64-bit hashes of what it is about, and of its digest. */

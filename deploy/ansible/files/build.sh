@@ -21,10 +21,12 @@ done < <(LC_ALL=C diff -rsq source new | sed -n 's|^Files source/\(.*\) and new/
 rm -rf source
 mv new source
 
-if [[ ! -f build/build.ninja || $(cat options) != "$*" ]]; then
+compiler=$(bash source/deploy/compiler.sh)
+if [[ ! -f build/build.ninja || $(cat options) != "$compiler $*" ]]; then
 	rm -rf build
-	echo "$*" >options
-	meson setup build source -Dtests=disabled -Dman=disabled -Dwerror=false "$@" | tail -n 5
+	echo "$compiler $*" >options
+	CC=$compiler meson setup build source -Dtests=disabled -Dman=disabled -Dwerror=false "$@" |
+		tail -n 5
 fi
 ninja --quiet -C build "${programs[@]}" | tail -n 100
 echo "$stamp" >build/built

@@ -3,7 +3,6 @@
 #include "engine/io/udp/routes.h"
 
 #include <arpa/inet.h>
-#include <assert.h>
 #include <netdb.h>
 #include <pthread.h>
 #include <signal.h>

@@ -2,12 +2,10 @@
 /* See udp.h. */
 #include "engine/io/udp/udp.h"
 
-#include <assert.h>
 #include <errno.h>
 #include <linux/sock_diag.h>
 #include <linux/sockios.h>
 #include <netinet/udp.h>
-#include <stdalign.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/ioctl.h>

@@ -9,7 +9,6 @@
 #define OSKR_ENGINE_UDP_H
 
 #include <netinet/in.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 enum {

@@ -12,7 +12,6 @@
 #ifndef OSKR_ENGINE_CONGESTION_H
 #define OSKR_ENGINE_CONGESTION_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* Shorter paths are not paced: acknowledgements clock them (eRPC, NSDI 2019, 5.2.2). */

@@ -10,7 +10,6 @@
 #ifndef OSKR_ENGINE_PATH_H
 #define OSKR_ENGINE_PATH_H
 
-#include <stdalign.h>
 #include <sys/queue.h>
 
 #include "engine/base/random.h"

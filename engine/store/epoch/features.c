@@ -2,8 +2,6 @@
 /* See features.h. */
 #include "engine/store/epoch/features.h"
 
-#include <assert.h>
-
 #include "engine/base/check.h"
 #include "engine/store/command.h"
 

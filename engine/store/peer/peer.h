@@ -6,7 +6,6 @@
 #ifndef OSKR_ENGINE_PEER_H
 #define OSKR_ENGINE_PEER_H
 
-#include <assert.h>
 #include <stdint.h>
 
 #include "crypto/crypto.h"

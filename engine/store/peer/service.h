@@ -13,8 +13,6 @@
 #ifndef OSKR_ENGINE_PEER_SERVICE_H
 #define OSKR_ENGINE_PEER_SERVICE_H
 
-#include <stdbool.h>
-
 #include "engine/store/peer/peer.h"
 
 struct peer_service;

@@ -8,7 +8,6 @@
 #ifndef OSKR_ENGINE_BLOCKS_H
 #define OSKR_ENGINE_BLOCKS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum {

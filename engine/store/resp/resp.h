@@ -10,7 +10,6 @@
 #ifndef OSKR_ENGINE_RESP_H
 #define OSKR_ENGINE_RESP_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 

@@ -2,8 +2,6 @@
 /* See turn.h. */
 #include "engine/store/resp/turn.h"
 
-#include <assert.h>
-
 #include "engine/base/check.h"
 
 struct entry {

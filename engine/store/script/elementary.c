@@ -3,7 +3,6 @@
 #include "engine/store/script/elementary.h"
 
 #include <math.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 __extension__ typedef __float128 float128;

@@ -70,7 +70,6 @@ format_one(char *text, size_t capacity, const char *format, va_list arguments)
 {
 	char conversion = format[strlen(format) - 1];
 	int size;
-	/* NOLINTBEGIN(clang-analyzer-valist.Uninitialized): LLVM's issue 40656 */
 	if (conversion == 'p') {
 		const uint8_t *object = va_arg(arguments, const void *);
 		size = object == NULL
@@ -82,7 +81,6 @@ format_one(char *text, size_t capacity, const char *format, va_list arguments)
 	} else {
 		size = vsnprintf(text, capacity, format, arguments);
 	}
-	/* NOLINTEND(clang-analyzer-valist.Uninitialized) */
 	sandbox_charge(30 + 4 * (uint64_t)size);
 	return size;
 }

@@ -52,7 +52,7 @@ item_read(struct search *s, const char *pattern)
 static bool
 escape_has(uint8_t letter, uint8_t byte)
 {
-	static int (*const tests[26])(int) = {['a' - 'a'] = isalpha,
+	static int (*const tests[26])(int) = {[0] = isalpha,
 	    ['c' - 'a'] = iscntrl,
 	    ['d' - 'a'] = isdigit,
 	    ['l' - 'a'] = islower,

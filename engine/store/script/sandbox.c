@@ -2,7 +2,6 @@
 /* The arena, its images and their cache. See sandbox.h. */
 #include "engine/store/script/sandbox.h"
 
-#include <assert.h>
 #include <locale.h>
 #include <setjmp.h>
 #include <string.h>
@@ -46,8 +45,8 @@ struct memory {
 };
 static_assert(sizeof(struct memory) <= WORKSPACE_SANDBOX_SIZE, "it fits");
 
-_Thread_local struct sandbox sandbox;
-static _Thread_local struct memory *memory;
+thread_local struct sandbox sandbox;
+static thread_local struct memory *memory;
 
 enum sandbox_end
 sandbox_run(void (*body)(void *), void *context)

@@ -19,7 +19,6 @@
 
 #include <lua5.1/lauxlib.h>
 #include <lua5.1/lua.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 enum {
@@ -53,7 +52,7 @@ struct sandbox {
 	lua_State *lua;
 };
 
-extern _Thread_local struct sandbox sandbox __attribute__((tls_model("initial-exec")));
+extern thread_local struct sandbox sandbox __attribute__((tls_model("initial-exec")));
 
 /* What a cached image was made of. */
 struct sandbox_source {
@@ -67,7 +66,7 @@ struct sandbox_source {
 enum sandbox_end sandbox_run(void (*body)(void *), void *context);
 
 /* Ends the run at once. */
-_Noreturn void sandbox_abort(enum sandbox_end end);
+[[noreturn]] void sandbox_abort(enum sandbox_end end);
 
 static inline void
 sandbox_charge(uint64_t steps)

@@ -14,7 +14,7 @@
 const char *const script_flag_names[SCRIPT_FLAGS_COUNT] = {
     "no-writes", "allow-oom", "allow-stale", "no-cluster", "allow-cross-slot-keys"};
 
-_Thread_local struct script *script_current;
+thread_local struct script *script_current;
 
 static void
 body_run(void *context)
@@ -86,7 +86,6 @@ script_fail(struct script *s, const char *format, ...)
 	char text[1024];
 	va_list arguments;
 	va_start(arguments, format);
-	/* NOLINTNEXTLINE(clang-analyzer-valist.Uninitialized): LLVM's issue 40656 */
 	(void)vsnprintf(text, sizeof(text), format, arguments);
 	va_end(arguments);
 	answer_text(&s->c->answer, "-ERR ");

@@ -46,13 +46,13 @@ struct script {
 	bool failed;  /* the command is undone, although it has reached no limit */
 };
 
-extern _Thread_local struct script *script_current;
+extern thread_local struct script *script_current;
 
 /* Runs the command's body, and undoes it if it reaches a limit or its answer has no room. */
 void script_execute(struct store_call *c, void (*body)(struct script *));
 
 /* Ends the run at a limit, with this error as the answer. */
-_Noreturn void script_refuse(struct script *s, const char *error);
+[[noreturn]] void script_refuse(struct script *s, const char *error);
 
 /* Answers "-ERR ...", and has the command undone. Returns false. */
 bool script_fail(struct script *s, const char *format, ...) __attribute__((format(printf, 2, 3)));

@@ -9,7 +9,7 @@
 #include "engine/store/store_commands.h"
 
 /* FUNCTION DUMP: this, each library's size (4) and source, and the CRC-32C of all before it. */
-static const char dump_magic[8] = "oskr-fn1";
+[[gnu::nonstring]] static const char dump_magic[8] = "oskr-fn1";
 
 enum { MEMBER_HEADER_SIZE = 2 };
 

@@ -222,7 +222,7 @@ static bool
 verbatim_answer(struct store_answer *a, lua_State *lua)
 {
 	int table = lua_gettop(lua);
-	char format[4] = "   :";
+	[[gnu::nonstring]] char format[4] = "   :";
 	size_t size;
 	if (field_push(lua, "verbatim_string", LUA_TTABLE) &&
 	    field_push(lua, "format", LUA_TSTRING)) {

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The ids of entries, and their text. See stream.h. */
 #include <inttypes.h>
+#include <stdckdint.h>
 #include <stdio.h>
 
 #include "engine/store/stream/stream.h"
@@ -35,8 +36,7 @@ part_parse(const uint8_t *bytes, uint32_t size, uint64_t *number)
 	*number = 0;
 	for (uint32_t i = 0; i < size; i++) {
 		uint32_t digit = (uint32_t)bytes[i] - '0';
-		if (digit > 9 || __builtin_mul_overflow(*number, 10, number) ||
-		    __builtin_add_overflow(*number, digit, number))
+		if (digit > 9 || ckd_mul(number, *number, 10) || ckd_add(number, *number, digit))
 			return false;
 	}
 	return size > 0;

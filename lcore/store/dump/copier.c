@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* See copier.h. */
+#include <stdckdint.h>
 #include <stdio.h>
 #include <sys/random.h>
 
@@ -238,7 +239,7 @@ key_copy(struct copier *c, struct reply *answers, int64_t now_ms)
 	struct reply string = reply_take(answers);
 	if (dump_equal(type, dump_word("none")) || expiry_ms < -1)
 		return true;
-	if (c->relative && expiry_ms >= 0 && __builtin_add_overflow(expiry_ms, now_ms, &expiry_ms))
+	if (c->relative && expiry_ms >= 0 && ckd_add(&expiry_ms, expiry_ms, now_ms))
 		expiry_ms = INT64_MAX;
 	const struct command_argument final = name_final(c, name);
 	c->name = final.size > NAME_SIZE_MAX ? dump_word(c->scratch) : final;

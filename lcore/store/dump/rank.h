@@ -9,7 +9,6 @@
 #ifndef OSKR_LCORE_DUMP_RANK_H
 #define OSKR_LCORE_DUMP_RANK_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

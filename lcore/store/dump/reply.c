@@ -2,6 +2,8 @@
 /* See reply.h. */
 #include "lcore/store/dump/reply.h"
 
+#include <stdckdint.h>
+
 static bool
 integer_parse(struct command_argument text, int64_t *number)
 {
@@ -11,8 +13,8 @@ integer_parse(struct command_argument text, int64_t *number)
 		return false;
 	for (uint32_t i = negative; i < text.size; i++) {
 		int digit = text.bytes[i] - '0';
-		if (digit < 0 || digit > 9 || __builtin_mul_overflow(value, 10, &value) ||
-		    __builtin_add_overflow(value, digit, &value))
+		if (digit < 0 || digit > 9 || ckd_mul(&value, value, 10) ||
+		    ckd_add(&value, value, digit))
 			return false;
 	}
 	*number = negative ? -value : value;

@@ -3,7 +3,6 @@
 #include "lcore/store/listen/contact.h"
 
 #include <arpa/inet.h>
-#include <assert.h>
 #include <ifaddrs.h>
 #include <net/if.h>
 

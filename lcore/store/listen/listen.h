@@ -17,7 +17,6 @@
 #ifndef OSKR_LCORE_LISTEN_H
 #define OSKR_LCORE_LISTEN_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <sys/queue.h>

@@ -10,7 +10,6 @@
 #ifndef OSKR_LCORE_THROTTLE_H
 #define OSKR_LCORE_THROTTLE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum {

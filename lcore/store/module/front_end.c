@@ -36,7 +36,7 @@ front_end_close(struct listen *first, uint32_t count)
 static struct listen *
 front_end_open(const struct options *options, uint32_t count, char *error)
 {
-	struct listen *first = aligned_alloc(_Alignof(struct listen), count * sizeof(*first));
+	struct listen *first = aligned_alloc(alignof(struct listen), count * sizeof(*first));
 	if (first == NULL) {
 		(void)snprintf(error, STORE_OPS_ERROR_SIZE, "not enough memory for a front end");
 		return NULL;

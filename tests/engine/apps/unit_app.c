@@ -2,7 +2,6 @@
 /* Stories of the applications; the key-value store against a naive model. */
 #include "engine/state/app.h"
 
-#include <stdalign.h>
 #include <stdlib.h>
 #include <string.h>
 

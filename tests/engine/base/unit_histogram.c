@@ -2,7 +2,6 @@
 /* Stories of the histogram: every figure that it reports against the plain list of values. */
 #include "engine/base/histogram.h"
 
-#include <stdbool.h>
 #include <string.h>
 
 #include "engine/base/random.h"

@@ -10,7 +10,7 @@
 #include "tests/support/unit.h"
 
 #ifdef LIBRARY_WITHOUT
-_Thread_local struct phases *phases_here;
+thread_local struct phases *phases_here;
 #endif
 
 static void

@@ -29,8 +29,8 @@ enum { CRASHED = 42, UNSYNCED_MAX = 64, NAME_SIZE = 128, RECORDS = 3 };
 static char top[NAME_SIZE / 2];
 static char folder[NAME_SIZE];
 static char error[DATA_ERROR_SIZE];
-static _Thread_local uint64_t calls; /* so the disk's threads never crash */
-static _Thread_local uint64_t crash_at;
+static thread_local uint64_t calls; /* so the disk's threads never crash */
+static thread_local uint64_t crash_at;
 static ino_t unsynced[UNSYNCED_MAX];
 static uint32_t unsynced_count;
 
@@ -337,7 +337,7 @@ interval_accepted(uint64_t mask, uint32_t interval)
 		.replicas_count = 1, .instances_count = 1, .checkpoint_interval = interval}};
 	const struct journal_shape shape = {
 	    .segment_size = 1 << 16, .segments_count = 8, .slow = true};
-	_Alignas(8) uint8_t batch[sizeof(struct message_header) + BATCH_TIME_SIZE] = {0};
+	alignas(8) uint8_t batch[sizeof(struct message_header) + BATCH_TIME_SIZE] = {0};
 	check(mkdir(folder, 0700) == 0 && mkdir(path_of("replica-0"), 0700) == 0);
 	struct disk *disk = disk_open(path_of("replica-0"), error);
 	const struct journal_options options = {

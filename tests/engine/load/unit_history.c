@@ -8,8 +8,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include <stdalign.h>
-
 #include "engine/kv/kv_op.h"
 #include "engine/load/recorder.h"
 #include "tests/support/linear_rig.h"

@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Packs between their workload and their application. */
-#include <stdalign.h>
 
 #include "engine/api/pack.h"
 #include "engine/base/check.h"

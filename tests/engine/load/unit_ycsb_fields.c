@@ -3,7 +3,6 @@
  * Records in YCSB's own shape, on the real store: what is asked, that right answers pass,
  * and that a spoilt, foreign, stale or torn field does not. One core.
  */
-#include <stdalign.h>
 #include <stdlib.h>
 #include <string.h>
 

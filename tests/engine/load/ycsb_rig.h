@@ -6,7 +6,6 @@
 #ifndef OSKR_TESTS_YCSB_RIG_H
 #define OSKR_TESTS_YCSB_RIG_H
 
-#include <stdbool.h>
 #include <stdlib.h>
 #include <string.h>
 

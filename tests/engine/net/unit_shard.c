@@ -497,7 +497,7 @@ no_byte_makes_a_message_our_own(void)
 static void
 own_is_not_on_the_wire(void)
 {
-	_Alignas(8) uint8_t bytes[sizeof(struct message_header) + 2 * MAC_SIZE];
+	alignas(8) uint8_t bytes[sizeof(struct message_header) + 2 * MAC_SIZE];
 	struct message_scope scope = {.cluster = CLUSTER, .replicas_count = REPLICAS};
 	uint32_t parsed = 0;
 	for (uint32_t at = 0; at < sizeof(bytes); at++) {

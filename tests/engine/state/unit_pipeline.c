@@ -26,7 +26,7 @@ enum {
 };
 
 static struct {
-	_Alignas(64) uint8_t envelope[ENVELOPE_SIZE];
+	alignas(64) uint8_t envelope[ENVELOPE_SIZE];
 	struct net_scenario scenario;
 	struct link_model model;
 	struct network network;

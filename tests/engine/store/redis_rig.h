@@ -7,7 +7,6 @@
 #define OSKR_TESTS_REDIS_RIG_H
 
 #include <signal.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -6,7 +6,6 @@
 #ifndef OSKR_TESTS_STORE_RIG_H
 #define OSKR_TESTS_STORE_RIG_H
 
-#include <stdalign.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>

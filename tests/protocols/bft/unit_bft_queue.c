@@ -17,7 +17,7 @@ struct model_client {
 };
 
 static struct world {
-	_Alignas(64) uint8_t memory[MEMORY_SIZE];
+	alignas(64) uint8_t memory[MEMORY_SIZE];
 	struct member me;
 	struct requests requests;
 	struct model_client clients[CLIENTS];

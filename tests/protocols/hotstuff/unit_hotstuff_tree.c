@@ -5,8 +5,6 @@
  */
 #include "tests/support/unit.h"
 
-#include <stdalign.h>
-
 #include "protocols/bft/chain/block.h"
 #include "protocols/hotstuff/hotstuff.h"
 

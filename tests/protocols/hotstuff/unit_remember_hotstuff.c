@@ -40,7 +40,8 @@ keep(void *self, const struct message_header *header, const uint8_t *rest, bool 
 	CU_ASSERT_FATAL(records_count < RECORDS_MAX && header->size <= RECORD_SIZE);
 	memcpy(record->bytes, header, sizeof(*header));
 	if (header->size > sizeof(*header))
-		memcpy(record->bytes + sizeof(*header) / 8, rest, header->size - sizeof(*header));
+		memcpy((uint8_t *)record->bytes + sizeof(*header), rest,
+		    header->size - sizeof(*header));
 	record->awaited = awaited;
 	return RECORDS_MAX;
 }

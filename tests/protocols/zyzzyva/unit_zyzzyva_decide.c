@@ -247,7 +247,7 @@ body_write(uint32_t replica, uint8_t *body)
 static bool
 parses(uint32_t replica, uint64_t view)
 {
-	static _Alignas(8) uint8_t body[BODY_MAX];
+	static alignas(8) uint8_t body[BODY_MAX];
 	struct view_change c;
 	memset(body, 0, sizeof(body));
 	uint32_t size = body_write(replica, body);
@@ -297,7 +297,7 @@ form_is_checked(void)
 static void
 stable_is_of_one_view(void)
 {
-	static _Alignas(8) uint8_t body[BODY_MAX];
+	static alignas(8) uint8_t body[BODY_MAX];
 	struct stable_signature *signatures = (void *)(body + sizeof(struct view_change_head));
 	struct view_change c;
 	open();

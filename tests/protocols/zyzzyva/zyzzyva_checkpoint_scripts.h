@@ -13,8 +13,6 @@
 #ifndef OSKR_TESTS_ZYZZYVA_CHECKPOINT_SCRIPTS_H
 #define OSKR_TESTS_ZYZZYVA_CHECKPOINT_SCRIPTS_H
 
-#include <stdalign.h>
-
 #include "tests/protocols/zyzzyva/zyzzyva_scripts.h"
 
 #include "protocols/zyzzyva/replica.h"

@@ -19,6 +19,7 @@ export NODE_PATH
 work=$(mktemp -d) pids=
 trap 'kill -9 $pids 2>/dev/null; wait 2>/dev/null; rm -rf "$work"' EXIT
 cd "$work" || exit 2
+ln -s "$NODE_PATH" node_modules # import() ignores NODE_PATH
 cli() { timeout 300 redis-cli -h 127.0.0.1 -p "$PORT" "$@"; }
 py() { timeout 300 /usr/bin/python3 "$@"; }
 behind() { "$@" & pids="$pids $!"; disown; }
@@ -114,7 +115,7 @@ E
 ;;
 connect-redis) js <<'E'
 const client = await require('redis').createClient({url}).connect(), app = require('express')();
-const store = new (require('connect-redis').RedisStore)({client});
+const store = new (await import('connect-redis')).RedisStore({client});
 app.use(require('express-session')({store, secret: 'example', resave: false, saveUninitialized: false}));
 app.get('/', (q, a) => a.send(String(q.session.n = (q.session.n || 0) + 1)));
 await new Promise(r => app.listen(web, '127.0.0.1', r));

@@ -708,6 +708,22 @@ setup_refuses_an_old_release()
 	[[ $(bash "$place/setup.sh" --check 2>&1) == *"too old"* ]]
 }
 
+# compiler_is WANTED VERSION: with a cc and a gcc of that version, and no other program.
+compiler_is()
+{
+	mkdir -p "$place/compilers"
+	printf '#!/bin/sh\necho %s\n' "$2" >"$place/compilers/cc"
+	chmod +x "$place/compilers/cc"
+	cp "$place/compilers/"{cc,gcc}
+	[[ $(CC='' PATH=$place/compilers "$BASH" deploy/compiler.sh) == "$1" ]]
+}
+
+build_refuses_an_old_compiler()
+{
+	(($(/usr/bin/gcc -dumpversion) < 16)) || return 0
+	[[ $(CC=/usr/bin/gcc meson setup "$place/old" 2>&1) == *"needs GCC 16 or clang 22"* ]]
+}
+
 export FAKE_LOG=$place/log
 mkdir -p "$fake/perf"
 fake_cluster >"$fake/oskr-cluster"
@@ -716,12 +732,15 @@ chmod +x "$fake/oskr-cluster" "$fake/perf/bench"
 cp "$fake/oskr-cluster" "$fake/oskr-testbed"
 install -D "$fake/oskr-testbed" "$fake/perf/attack/oskr-testbed"
 
-for script in deploy/setup.sh deploy/quickstart.sh perf/*.sh \
+for script in deploy/{setup,compiler,quickstart}.sh perf/*.sh \
 	tests/run.sh tests/tidy.sh tests/lint.sh tests/wide.sh; do
 	expect "$script -h" helps "$script"
 	expect "$script refuses an unknown option" refuses "$script" --no-such-option
 done
 expect "setup refuses an old release" setup_refuses_an_old_release
+expect "GCC 16 is preferred" compiler_is cc 16
+expect "clang builds where GCC is older" compiler_is clang-22 15
+expect "the build refuses an old compiler" build_refuses_an_old_compiler
 expect "the front door refuses no command" refuses perf/run.sh
 expect "quickstart refuses a missing folder" refuses deploy/quickstart.sh --build
 expect "wide refuses no checks" refuses tests/wide.sh --checks 0

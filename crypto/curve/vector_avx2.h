@@ -118,8 +118,11 @@ vec_zeros(vec a)
 CURVE_INLINE vec
 vec_blend(vec a, vec signs, vec b)
 {
-	return _mm256_castpd_si256(_mm256_blendv_pd(
+	vec blend = _mm256_castpd_si256(_mm256_blendv_pd(
 	    _mm256_castsi256_pd(a), _mm256_castsi256_pd(b), _mm256_castsi256_pd(signs)));
+	/* Or clang makes a masked store of it, whose time can depend on a secret mask. */
+	__asm__("" : "+x"(blend));
+	return blend;
 }
 
 CURVE_INLINE vec

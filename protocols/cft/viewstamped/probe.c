@@ -280,7 +280,8 @@ vr_probe_tick(struct vr *r, struct outbox *out)
 	if (!idle && r->backoff.doublings > 0)
 		disk_remeasure(r, out);
 	/* A leader may be done with everything, while the news of it waits for its disk. */
-	idle &= !vr_leads(r) || !doubts || r->tick % ASK_TICKS != 0;
+	if (out->progress == NULL || out->progress(out->keeper).durable < outbox_awaited(out))
+		idle &= !vr_leads(r) || !doubts || r->tick % ASK_TICKS != 0;
 	if (((doubts || slow) && !idle) || r->wanted > r->me.view || r->vitals.disk_pending > 1 ||
 	    r->vitals.lag.busy_ns != 0)
 		vitals_disk_watch(&r->vitals, out);

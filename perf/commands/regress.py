@@ -196,10 +196,11 @@ def main(arguments):
     options = options_parse(arguments)
     if platform.machine() != "x86_64":
         raise cli.BadUsage("the recorded counts are those of x86-64: run this there")
+    if "clang" in runs.compiler_chosen():
+        raise cli.BadUsage("the recorded counts are GCC 16's: install it as cc, gcc or gcc-16")
     runs.require_tools("valgrind")
     # For an instruction set that valgrind knows, with lines.
-    program = runs.build_variant(options.build, "oskr-sim", "ccache gcc", "-Ddebug=true",
-                                 f"-Dmarch={MARCH}")
+    program = runs.build_variant(options.build, "oskr-sim", "-Ddebug=true", f"-Dmarch={MARCH}")
     rows = [row for row in rows_of(runs.modes_offered(options.build)) if options.rows in row[0]]
     if not rows:
         raise cli.BadUsage(f"no row has '{options.rows}' in its name")

@@ -84,7 +84,7 @@ def record_print(record):
 
 def main(arguments):
     options = options_parse(arguments)
-    runs.build_variant(options.build, "oskr-cluster", "gcc", "-Dphases=true")
+    runs.build_variant(options.build, "oskr-cluster", "-Dphases=true")
 
     def require_phases(measure, repeat):
         if "phases" not in measure.by_repeat[repeat]:

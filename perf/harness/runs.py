@@ -208,11 +208,18 @@ def run_bench(build: Path, eal: Sequence[str], arguments: Sequence[str]) -> list
     return results
 
 
-def build_variant(folder: Path, program: str, compiler: str, *settings: str) -> Path:
+def compiler_chosen() -> str:
+    """GCC 16, or else clang 22, whatever $CC says."""
+    return subprocess.check_output([ROOT / "deploy/compiler.sh"], text=True,
+                                   env={**os.environ, "CC": ""}).strip()
+
+
+def build_variant(folder: Path, program: str, *settings: str) -> Path:
     """Builds a program in a release build with other settings."""
     if not (folder / "build.ninja").exists():
         if (folder / program).exists():
             return folder / program  # made elsewhere
+        compiler = compiler_chosen()
         require_tools("meson", "ninja", *compiler.split())
         run_program(["env", f"CC={compiler}", "meson", "setup", str(folder), str(ROOT),
                      "--buildtype=release", *settings], None)

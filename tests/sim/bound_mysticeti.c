@@ -385,7 +385,9 @@ timely_ns(struct sim_node *node, const struct mysticeti *r)
 	/* A replica that has no room for a message loses it, as a link would. */
 	uint64_t drops = node->replica->shard->counters.drops[SHARD_DROP_ROOM];
 	bool lossy = sim->liars == 0 && drops > *mark_at(sim, MARK_DROPS, node->index);
-	uint64_t until_ns = is_recovering(r) || lossy ? sim->now_ns : 0;
+	/* A short crash may begin and end while no replica makes a step. */
+	bool crashed = node->up_ns > *mark_at(sim, MARK_FAULTY, 0);
+	uint64_t until_ns = is_recovering(r) || lossy || crashed ? sim->now_ns : 0;
 	*mark_at(sim, MARK_DROPS, node->index) = drops;
 	for (replica_set left = lossy ? correct_of(sim) : 0; left != 0; left &= left - 1) {
 		if (!sim->nodes[set_first(left)].up)

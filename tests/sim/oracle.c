@@ -437,9 +437,13 @@ oracle_batch(void *context, const struct executor_batch *batch)
 	if (batch->position > o->head)
 		o->head = batch->position;
 	if (o->tentative) {
-		/* An undone batch may come back with the same requests and another time. */
-		const struct batch_time *time = batch_time(batch->data, batch->size);
-		hash ^= time != NULL ? time->us : 0;
+		/*
+		 * An undone batch may come back with the same requests and another time. If both
+		 * lie before the agreed time, the states are equal, and a checkpoint accepts
+		 * either.
+		 */
+		if (batch_time(batch->data, batch->size) != NULL)
+			hash ^= r->executor->header->time_us;
 		content_keep(o, batch, hash);
 		own_set(r, batch->position, hash);
 		return;

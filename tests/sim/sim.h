@@ -322,6 +322,7 @@ struct sim_node {
 	uint32_t former_lives;
 	bool damaged_ever;	/* damage may go unnoticed until a later start */
 	bool wrote;		/* its last burst submitted or completed a write */
+	uint64_t up_ns;		/* when it last came back; 0: it has never been down */
 	uint64_t wake_ns;	/* the earliest of its units' */
 	uint64_t deferred_ns;	/* when the last message of reliable_defer() arrives */
 	bool forgets;		/* it went down and will have lost its memory */

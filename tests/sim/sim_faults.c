@@ -83,6 +83,7 @@ node_restart(struct sim_node *node)
 		sim->oracle.once = false;
 	}
 	node->up = true;
+	node->up_ns = sim->now_ns;
 	/* A restart can cost a view, so the count of views without service begins again. */
 	sim->served_view = sim->report->view_max;
 	trace_note(sim, "node %u is up%s", node->index, node->recovering ? ", without memory" : "");

@@ -571,6 +571,8 @@ heal(struct sim *sim)
 		if (f->kind == FAULT_JITTER || f->kind == FAULT_SLOW ||
 		    f->kind == FAULT_SLOW_DISK || f->kind == FAULT_BURSTS)
 			horizon_ns += 2 * f->amount;
+		if (f->kind == FAULT_SLOW_BATCHES)
+			play.drained_ns = max_u64(play.drained_ns, sim->now_ns + f->amount);
 		sim_fault_end(sim, sim->active[i]);
 	}
 	faults_turn(sim);

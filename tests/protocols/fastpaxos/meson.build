@@ -8,7 +8,7 @@ protocol_scenarios += {
 protocol_mutants += {
   'mutants_fastpaxos': files('unit_mutants_fastpaxos.c'),
 }
-foreach name : ['late_client', 'eased_views', 'full_log', 'crowd', 'deaf_relays']
+foreach name : ['late_client', 'late_copies', 'eased_views', 'full_log', 'crowd', 'deaf_relays']
   test('fastpaxos_' + name, sim_here, args: ['--replay', files(name + '.schedule')],
     suite: ['sim', 'simulated'], timeout: 300, env: untouched)
 endforeach

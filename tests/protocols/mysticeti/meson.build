@@ -15,5 +15,7 @@ protocol_mutants += {
   'timeouts_mysticeti': files('unit_timeouts_mysticeti.c'),
 }
 attacked_modes += ['mysticeti']
-test('mysticeti_late_batches', sim_here, args: ['--replay', files('late_batches.schedule')],
-  suite: ['sim', 'simulated'], timeout: 300, env: untouched)
+foreach name : ['late_batches', 'short_crash']
+  test('mysticeti_' + name, sim_here, args: ['--replay', files(name + '.schedule')],
+    suite: ['sim', 'simulated'], timeout: 300, env: untouched)
+endforeach

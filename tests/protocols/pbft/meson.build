@@ -58,7 +58,7 @@ if get_option('b_sanitize') == 'none'
       suite: ['sim', 'simulated', 'long'], timeout: 300, env: untouched)
   endforeach
 endif
-foreach name : ['missed_complaints', 'signed_proposal']
+foreach name : ['missed_complaints', 'outdated_times', 'signed_proposal']
   test('pbft_' + name, sim_here, args: ['--replay', files(name + '.schedule')],
     suite: ['sim', 'simulated'], timeout: 300, env: untouched)
 endforeach

@@ -37,7 +37,7 @@ struct sequencer {
 	uint64_t ordered;
 	uint64_t tick_ns;   /* when the next TICK is due */
 	replica_set leader; /* to which requests are diverted; 0: they are not */
-	uint32_t ticks;	    /* since the last request */
+	uint32_t ticks;	    /* since the last message that could lead to a number */
 	uint64_t batches;   /* of more than one */
 	uint64_t clients_apart;
 	uint64_t batch_count_max; /* that all take */
@@ -99,6 +99,12 @@ interval_ns(const struct sequencer *s)
 	return s->config.view_timeout_ns / TICKS_PER_TIMEOUT << doublings;
 }
 
+static bool
+is_deaf(const struct sequencer *s)
+{
+	return s->ticks > TICK_DOUBLINGS_MAX;
+}
+
 static uint8_t *
 stamped(struct sequencer *s, uint8_t type, uint32_t body_size, struct outbox *out)
 {
@@ -110,7 +116,7 @@ stamped(struct sequencer *s, uint8_t type, uint32_t body_size, struct outbox *ou
 	    .view = s->session,
 	    .seq = s->number,
 	};
-	struct sequencer_stamp stamp = {.life = s->life, .deaf = s->ticks > TICK_DOUBLINGS_MAX};
+	struct sequencer_stamp stamp = {.life = s->life, .deaf = is_deaf(s)};
 	if (s->clocks.probe_ns <= s->clocks.now_ns) {
 		stamp.probe_ns = s->clocks.now_ns;
 		stamp.nonce = s->config.nonce;
@@ -201,18 +207,19 @@ set_apart(struct sequencer *s, uint64_t client)
 }
 
 static void
-session_begin(struct sequencer *s, uint64_t session, uint64_t batch_count_max, struct outbox *out)
+session_begin(struct sequencer *s, const struct message_header *h,
+    const struct sequencer_order *wanted, struct outbox *out)
 {
+	uint64_t session = h->view;
 	if (s->open && session < s->session)
 		return;
-	s->batch_count_max = batch_count_max < s->config.batch_count_max
-				 ? batch_count_max
-				 : s->config.batch_count_max;
+	s->batch_count_max = min_u64(wanted->more + 1, s->config.batch_count_max);
 	if (!s->open || session > s->session) {
 		s->open = true;
 		s->session = session;
 		s->number = 0;
-		s->leader = 0;
+		s->leader =
+		    wanted->admission == SEQUENCER_BEGIN_DIVERTED ? replica_bit(h->sender) : 0;
 		s->sessions++;
 		clocks_resume(&s->clocks); /* nobody answers the probes of a past session */
 		outbox_note(out, "numbers the requests of view %lu", session, 0, 0);
@@ -228,8 +235,8 @@ on_session(struct sequencer *s, const struct event *event, struct outbox *out)
 	memcpy(&wanted, h->digest, sizeof(wanted));
 	if (wanted.apart != 0)
 		set_apart(s, wanted.apart - 1);
-	else if (wanted.admission == SEQUENCER_UNCHANGED)
-		session_begin(s, h->view, wanted.more + 1, out);
+	else if (wanted.admission != SEQUENCER_DIVERT && wanted.admission != SEQUENCER_RESUME)
+		session_begin(s, h, &wanted, out);
 	else if (s->open && h->view == s->session)
 		s->leader = wanted.admission == SEQUENCER_DIVERT ? replica_bit(h->sender) : 0;
 }
@@ -258,7 +265,7 @@ divert(const struct sequencer *s, const struct message *m, struct outbox *out)
 	    .body_size = batch_padded(m->header->size),
 	    .view = s->session,
 	};
-	const struct sequencer_stamp stamp = {.life = s->life};
+	const struct sequencer_stamp stamp = {.life = s->life, .deaf = is_deaf(s)};
 	struct send *send = outbox_send(out, s->leader);
 	struct batch batch = {
 	    .data = outbox_write(out, send, &s->stamp, &letter), .capacity = letter.body_size};
@@ -305,7 +312,9 @@ step(void *self, const struct event *event, struct outbox *out)
 			clocks_take(&s->clocks, event, &answer, out);
 			return;
 		}
-		s->ticks = 0;
+		/* Diverted requests get no number unless the leader is heard. */
+		if (s->leader == 0 || event->message->header->type != MESSAGE_REQUEST)
+			s->ticks = 0;
 		if (event->message->header->type == MESSAGE_SESSION)
 			on_session(s, event, out);
 		else if (event->message->header->type == MESSAGE_ORDERED)

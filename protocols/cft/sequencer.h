@@ -35,7 +35,7 @@ struct sequencer_stamp {
 	uint64_t life;
 	uint64_t probe_ns; /* not 0: replicas answer with their clocks; see struct clocks_answer */
 	uint64_t nonce;
-	uint32_t deaf;	  /* 1: no request or SESSION has come for some ticks */
+	uint32_t deaf;	  /* 1: for some ticks no SESSION has come, and nothing to number */
 	uint32_t dropped; /* 1: requests were dropped while the time was unknown; now it is known */
 };
 static_assert(sizeof(struct sequencer_stamp) == 32, "takes the digest's place");
@@ -44,6 +44,7 @@ enum sequencer_admission {
 	SEQUENCER_UNCHANGED,
 	SEQUENCER_DIVERT,
 	SEQUENCER_RESUME,
+	SEQUENCER_BEGIN_DIVERTED, /* like UNCHANGED, but a session that it opens diverts at once */
 };
 
 /* In place of the digest of a SESSION; view: the session. */

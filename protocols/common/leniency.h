@@ -6,7 +6,8 @@
  * So there is a lenient detector beside it. It trusts whoever was heard within LENIENCY_TIMEOUTS.
  * It learns nothing, and no replay makes it suspect anyone. Once the two have disagreed in
  * LENIENCY_VIEWS views without service in between, the lenient one decides. Each correct replica
- * thus spoils only so many views per request by mistake.
+ * thus spoils only so many views per request by mistake. Where nobody lies, no disagreement is
+ * feigned, and a few views are evidence enough.
  *
  * The struct belongs to one machine; one core.
  */
@@ -17,13 +18,15 @@
 
 enum {
 	LENIENCY_VIEWS = 32,
+	LENIENCY_VIEWS_HONEST = 4,
 	LENIENCY_TIMEOUTS = GAPS_TIMEOUTS_MAX,
 };
 
 /* Zero at first. */
 struct leniency {
 	uint32_t count;	      /* of disputed views */
-	uint64_t view;	      /* the last of them */
+	bool honest;	      /* set by the owner: no node lies */
+	uint64_t view;	      /* the last disputed one */
 	uint64_t disputed_ns; /* the last dispute */
 	uint64_t service;     /* as of then */
 	uint64_t noted_ns;
@@ -33,7 +36,7 @@ struct leniency {
 static inline bool
 leniency_applies(const struct leniency *l)
 {
-	return l->count == LENIENCY_VIEWS;
+	return l->count == (l->honest ? LENIENCY_VIEWS_HONEST : LENIENCY_VIEWS);
 }
 
 /* Does the lenient detector trust a node that was last heard at `heard_ns` (0: never)? */

@@ -335,11 +335,31 @@ hang_after_bursts(struct drawer *d)
 			   .amount = OPEN_TIMEOUTS * d->timeout_ns});
 }
 
+/* Views fail while the log overflows. Then the leader alone cannot reach a sequencer. */
+static void
+mute_after_overload(struct drawer *d)
+{
+	step_now(d, 4); /* beyond the end, whose horizon then allows for the last burst */
+	add(d, (struct fault){.kind = FAULT_BURSTS,
+		   .from = d->sequencers,
+		   .to = d->replicas,
+		   .amount = (2 + below(d, 6)) * d->timeout_ns});
+	add(d, (struct fault){.kind = FAULT_LOAD, .amount = 64ULL * d->sim->options.clients});
+	wait_ns(d, (20 + below(d, 200)) * d->timeout_ns);
+	step_now(d, 1);
+	lasting_add(
+	    d, (struct fault){.kind = FAULT_ONE_WAY, .from = ROLE_LEADER, .to = d->sequencers});
+}
+
 void
 search_outage_ending(struct drawer *d)
 {
 	bool cut = d->sequencers != 0 && chance(d, 25);
 	search_earlier_faults_end(d);
+	if (cut && !d->model->byzantine && chance(d, 50)) {
+		mute_after_overload(d);
+		return;
+	}
 	bool fetches = !cut && chance(d, 25);
 	if (fetches)
 		transfer_prolong(d);

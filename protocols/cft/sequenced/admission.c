@@ -7,6 +7,10 @@
  * all the same, so retries alone could use the log up. An overloaded leader therefore has the
  * sequencer divert all requests to it. They queue in the pool, and the leader relays the oldest
  * whenever a slot is free. Nothing else gets a number, so nobody starves.
+ *
+ * Until that order arrives, the sequencer may number more than a whole view can give up. So while
+ * views fail, the session after an overflow is diverted from its start. The next one is direct
+ * again, in case it is the relays that get lost.
  */
 #include "protocols/cft/sequenced/sequenced.h"
 
@@ -70,12 +74,10 @@ is_full(const struct vr *r)
 
 /* ---- overload ---------------------------------------------------------------------- */
 
-void
-sequenced_on_overload(struct vr *r)
+static void
+overload_note(struct vr *r)
 {
 	struct admission *a = &sequenced_of(r)->admission;
-	if (!is_leader(r))
-		return;
 	a->crowded = true;
 	if (a->review_ns != 0)
 		return;
@@ -90,6 +92,24 @@ sequenced_on_overload(struct vr *r)
 	a->begun_ns = r->me.now_ns;
 	a->untold |= sequenced_sequencer(r);
 	sequenced_of(r)->overloads++;
+}
+
+void
+sequenced_on_overload(struct vr *r)
+{
+	sequenced_of(r)->overflowed = true;
+	if (is_leader(r))
+		overload_note(r);
+}
+
+void
+sequenced_admission_begin(struct vr *r)
+{
+	struct sequenced *s = sequenced_of(r);
+	s->admission = (struct admission){.returned = s->relays};
+	if (s->overflowed && vr_leads(r))
+		overload_note(r);
+	s->overflowed = false;
 }
 
 /* Only new requests are kept: the others would need answers, for which this step has no room. */
@@ -112,11 +132,11 @@ sequenced_on_overflow(struct vr *r, const struct message *m, struct outbox *out)
 {
 	struct sequenced *s = sequenced_of(r);
 	struct admission *a = &s->admission;
+	sequenced_on_overload(r);
 	if (!is_leader(r))
 		return;
 	batch_keep(r, m, out);
 	s->detour_ns = max_u64(s->detour_ns, r->me.now_ns);
-	sequenced_on_overload(r);
 	a->untold |= replica_bit(m->header->sender);
 	/* By now only relays get numbers, so jitter has bunched them up. */
 	if (r->me.now_ns - a->spread_ns > trip_ns(r)) {

@@ -85,6 +85,7 @@ struct sequenced {
 	uint64_t opened;   /* 1 + the last view in which this replica got one */
 	uint64_t stale_ns; /* when a TICK of a past view last came */
 	bool slow;	   /* a session has come after its view, and no prompt one since */
+	bool overflowed;   /* requests have found no slot here in the last view that began */
 	bool announced;	   /* the leader has told its followers of `life` */
 	uint64_t synced;   /* the end of the log in the leader's last SYNC */
 	uint64_t synced_ns;
@@ -195,8 +196,10 @@ uint64_t sequenced_relay_ns(const struct vr *r);
 void sequenced_relay(struct vr *r, struct outbox *out);
 /* The leader's: this request has lost its slot, and needs another number. */
 void sequenced_resubmit(struct vr *r, const struct message_header *request, struct outbox *out);
-/* Requests find no slots: the sequencer is to divert them to the leader. Followers ignore this. */
+/* Requests find no slots. A leader has the sequencer divert them; a follower only notes it. */
 void sequenced_on_overload(struct vr *r);
+/* Starts a view's admission control. After an overflow the leader begins as if overloaded. */
+void sequenced_admission_begin(struct vr *r);
 /* Once a tick. A reminder repeats only the oldest relay, so this repeats all once it is overdue. */
 void sequenced_relays_repeat(struct vr *r);
 /* An authentic ORDERED has found no room in the log. The leader queues its requests. */

@@ -131,7 +131,9 @@ sequenced_may_begin(struct vr *r, struct outbox *out)
 		sequenced_relays_repeat(r);
 		return true;
 	}
-	sequenced_order(r, sequencers_asked(r), (struct sequencer_order){0}, out);
+	const struct sequencer_order order = {
+	    .admission = sequenced_of(r)->overflowed ? SEQUENCER_BEGIN_DIVERTED : 0};
+	sequenced_order(r, sequencers_asked(r), order, out);
 	if (sequenced_of(r)->asked_ns == 0)
 		sequenced_of(r)->asked_ns = max_u64(r->me.now_ns, 1);
 	return false;
@@ -163,6 +165,7 @@ sequenced_on_leave(struct vr *r)
 		s->tried |= sequenced_sequencer(r);
 	if (r->backoff.doublings == 0 || s->tried == sequencers_all(&r->me.config))
 		s->tried = 0;
+	s->overflowed = s->overflowed && r->backoff.doublings > 0;
 	s->life = 0;
 	s->asked_ns = 0;
 	s->sequencer++;
@@ -181,7 +184,7 @@ sequenced_on_enter(struct vr *r)
 	s->synced = r->log.last;
 	s->synced_ns = r->me.now_ns;
 	s->announced = true;
-	s->admission = (struct admission){.returned = s->relays};
+	sequenced_admission_begin(r);
 	s->begun_ns = r->me.now_ns;
 	s->sequencer_ns = r->me.now_ns;
 }

@@ -50,15 +50,16 @@ uint64_t
 vr_probe_alive_ns(const struct vr *r)
 {
 	uint64_t at_ns = TIME_NEVER;
+	/* While the leader's journal is full, a sequencer that diverts hears nothing either. */
+	uint64_t mute_ns = vr_leads(r) ? 0 : vitals_mute_ns(&r->vitals, vr_primary(r));
 	if (!vr_leads(r))
-		at_ns = alive_ns(r, r->vitals.peers[vr_primary(r)].fit_ns) +
-			vitals_mute_ns(&r->vitals, vr_primary(r));
+		at_ns = alive_ns(r, r->vitals.peers[vr_primary(r)].fit_ns) + mute_ns;
 	if (r->hooks.sequencer_ns == NULL || !r->active)
 		return at_ns;
 	uint64_t heard_ns = r->hooks.sequencer_ns(r);
 	uint64_t timeouts = leniency_applies(&r->leniency) ? LENIENCY_TIMEOUTS : 0;
-	return min_u64(at_ns,
-	    max_u64(alive_ns(r, heard_ns), heard_ns + timeouts * r->me.config.view_timeout_ns));
+	return min_u64(at_ns, max_u64(alive_ns(r, heard_ns) + mute_ns,
+				  heard_ns + timeouts * r->me.config.view_timeout_ns));
 }
 
 void
@@ -277,7 +278,9 @@ vr_probe_tick(struct vr *r, struct outbox *out)
 	if ((r->tick % ASK_TICKS == 0 && (doubts || compares)) || (compares && !idle))
 		vitals_ask(&r->vitals, out);
 	vitals_disk_probe(&r->vitals, r->log.last + r->me.view, out);
-	if (!idle && r->backoff.doublings > 0)
+	/* One that has just recovered has no doubled timeout, though the others may. */
+	bool impatient = r->backoff.doublings > 0 || r->wanted > r->me.view;
+	if (!idle && impatient)
 		disk_remeasure(r, out);
 	/* A leader may be done with everything, while the news of it waits for its disk. */
 	if (out->progress == NULL || out->progress(out->keeper).durable < outbox_awaited(out))

@@ -19,6 +19,7 @@ vr_init(struct vr *r, const struct protocol_config *config, const struct vr_hook
 	r->tick_ns = config->view_timeout_ns / VR_TICKS_PER_TIMEOUT;
 	apply_init(&r->apply, &r->me);
 	vitals_init(&r->vitals, &r->me, VR_PROBE);
+	r->leniency.honest = true;
 	r->lost = config->restarted && RULE(VR_AMNESIA);
 	r->active = !r->lost;
 	r->hooks = *hooks;

@@ -54,13 +54,19 @@ expect(uint8_t type, uint64_t view, uint64_t number)
 }
 
 static void
-admission_ask(uint64_t view, enum sequencer_admission admission)
+admission_send(uint64_t view, enum sequencer_admission admission)
 {
 	struct message_header *h = incoming(replica, MESSAGE_SESSION, PROOF_NONE, 0);
 	h->sender = 1;
 	h->view = view;
 	memcpy(h->digest, &(struct sequencer_order){.admission = admission}, 32);
 	arrive(replica, 1000);
+}
+
+static void
+admission_ask(uint64_t view, enum sequencer_admission admission)
+{
+	admission_send(view, admission);
 	expect_nothing(replica);
 }
 
@@ -107,6 +113,25 @@ diverted_requests_take_no_numbers(void)
 	session(5);
 	request(SLOT, 4, 8);
 	expect(MESSAGE_ORDERED, 5, 1);
+	rig_close(replica);
+}
+
+static void
+session_can_begin_diverted(void)
+{
+	struct protocol_config config = three();
+	rig_open(replica, &sequencer_machine, &config);
+	admission_send(4, SEQUENCER_BEGIN_DIVERTED);
+	expect(MESSAGE_TICK, 4, 0);
+	request(SLOT, 1, 8);
+	CU_ASSERT_EQUAL_FATAL(replica->out.sends_count, 1);
+	CU_ASSERT_EQUAL(replica->out.sends[0].to, replica_bit(1));
+	admission_ask(4, SEQUENCER_RESUME);
+	/* A late copy is answered, but diverts nothing. */
+	admission_send(4, SEQUENCER_BEGIN_DIVERTED);
+	expect(MESSAGE_TICK, 4, 0);
+	request(SLOT, 2, 8);
+	expect(MESSAGE_ORDERED, 4, 1);
 	rig_close(replica);
 }
 
@@ -413,6 +438,7 @@ replies_match_by_slot(void)
 static const struct unit_story stories[] = {
     {"numbers have no holes", numbers_have_no_holes},
     {"diverted requests take no numbers", diverted_requests_take_no_numbers},
+    {"a session can begin diverted", session_can_begin_diverted},
     {"diverted requests put off no TICK", diverted_requests_put_off_no_tick},
     {"a request becomes a batch", a_request_becomes_a_batch},
     {"silence is told", silence_is_told},

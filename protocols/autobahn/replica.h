@@ -101,6 +101,8 @@ struct autobahn {
 	uint64_t view;	 /* the highest of any slot while it was next; clients need not know it */
 	uint64_t wanted; /* slots up to here are needed even if they are empty */
 	uint64_t advanced_ns;	/* when the lowest open slot was last decided */
+	uint64_t desertions;	/* of the slots that have left out the oldest tip */
+	uint64_t carried_ns;	/* when that sum began */
 	uint32_t doublings;	/* of the view timeout, as recent slots have needed them */
 	uint32_t passes;	/* slots in a row that were decided while a tip was overdue */
 	uint32_t fast_misses;	/* own slots in a row that took the slow path */

@@ -8,7 +8,7 @@ enum {
 	SLOW_SLACK_NS = 500000,	  /* and on top, for a busy host */
 	SLOW_EXCESS_TIMEOUTS = 2, /* that it may waste beyond that */
 	SLOW_SKIP_TIMEOUTS = 64,
-	DESERTIONS_MAX = 32, /* in one slot */
+	DESERTIONS_MAX = 32, /* in one slot, or in all that pass over a tip */
 };
 
 /* ---- Leaving a view ------------------------------------------------------------------------ */
@@ -49,6 +49,19 @@ leader_judge(struct autobahn *r, const struct instance *in)
 	peer->slow_ns = r->me.now_ns + SLOW_SKIP_TIMEOUTS * config->view_timeout_ns;
 }
 
+/* A censor needs only a few desertions in each slot to reach its own view, so they add up. */
+static void
+desertions_carry(struct autobahn *r, const struct instance *in)
+{
+	bool same_tip = lanes_oldest_ns(&r->lanes) <= r->carried_ns;
+	if (r->passes > AUTOBAHN_OPEN && same_tip) {
+		r->desertions += in->desertions;
+		return;
+	}
+	r->desertions = 0;
+	r->carried_ns = r->me.now_ns;
+}
+
 void
 autobahn_timeout_learn(struct autobahn *r, const struct instance *in)
 {
@@ -59,6 +72,7 @@ autobahn_timeout_learn(struct autobahn *r, const struct instance *in)
 	uint64_t needed_ns = 2 * (r->me.now_ns - in->waiting_ns);
 	/* An outage ages tips too, but only the slots that were open can leave them out. */
 	r->passes = lanes_are_starved(&r->lanes) ? r->passes + 1 : 0;
+	desertions_carry(r, in);
 	/* A tip has outlasted a turn of every leader. Perhaps only the views of liars are quick. */
 	if (r->passes > AUTOBAHN_OPEN &&
 	    lanes_waited_ticks(&r->lanes) >> r->doublings > r->lanes.n * LANES_TICKS)
@@ -79,7 +93,7 @@ is_deserted(const struct autobahn *r, const struct instance *in)
 {
 	struct column views = COLUMN_OF(in->timeouts, header.view, r->me.config.replicas_count);
 	replica_set absent = r->absent & skipped_of(r);
-	return absent != 0 && in->desertions < DESERTIONS_MAX &&
+	return absent != 0 && r->desertions + in->desertions < DESERTIONS_MAX &&
 	       views.count - set_count(absent | column_at_least(views, in->view)) < r->me.quorum;
 }
 
@@ -132,7 +146,7 @@ optimism_suspend(struct autobahn *r)
  * and the desertions so far are no sign of a liar.
  */
 static void
-desertions_count(const struct autobahn *r, struct instance *in)
+desertions_count(struct autobahn *r, struct instance *in)
 {
 	struct column views = COLUMN_OF(in->timeouts, header.view, r->me.config.replicas_count);
 	uint64_t timeout_ns =
@@ -144,6 +158,7 @@ desertions_count(const struct autobahn *r, struct instance *in)
 	if (set_count(in->expired) > r->me.config.faults) {
 		in->expired = 0;
 		in->desertions = 0;
+		r->desertions = 0;
 	}
 }
 

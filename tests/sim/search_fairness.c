@@ -213,6 +213,10 @@ censor_add(struct drawer *d, replica_set client)
 {
 	if (chance(d, 40))
 		heartbeats_withhold(d);
+	/* Then no correct view succeeds before the timeout has grown. */
+	replica_set correct = d->replicas & ~d->liars;
+	if (chance(d, 30))
+		link_add(d, FAULT_SLOW, correct, correct, (1 + below(d, 4)) * d->timeout_ns);
 	if (chance(d, 50)) {
 		link_add(d, FAULT_CENSOR, d->liars, client, 1000);
 		return;
@@ -224,7 +228,7 @@ censor_add(struct drawer *d, replica_set client)
 			   .amount = set_lower(client)});
 	add(d, (struct fault){.kind = FAULT_UNHEARD,
 		   .type = d->model->leader_type,
-		   .from = d->replicas & ~d->liars,
+		   .from = correct,
 		   .to = d->liars});
 }
 

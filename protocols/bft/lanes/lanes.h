@@ -240,11 +240,13 @@ void lanes_requeue(struct lanes *l);
 /* The cut is committed, at whatever height. */
 void lanes_commit(struct lanes *l, struct lanes_cut cut);
 
-/* For how many ticks the oldest proven tip has waited for its commit. */
+/* For how many ticks the oldest tip has waited that is proven, or is the own one and overdue. */
 uint32_t lanes_waited_ticks(const struct lanes *l);
+/* Since when it has waited; now, if there is none. */
+uint64_t lanes_oldest_ns(const struct lanes *l);
 /*
- * Has a proven tip waited for two view timeouts, or is the own one overdue and fit to be proposed?
- * Then other commits are no sign of progress.
+ * Has it waited for two view timeouts? Then other commits are no sign of progress. On a slow
+ * network some tip always has, so evidence of censorship counts only from lanes_oldest_ns() on.
  */
 bool lanes_are_starved(const struct lanes *l);
 

@@ -35,7 +35,9 @@ rumour_of(const struct lanes *l, struct data_lane *lane)
 uint32_t
 lanes_waited_ticks(const struct lanes *l)
 {
-	uint32_t ticks = 0;
+	const struct data_lane *own = &l->of[l->me->config.self];
+	bool overdue = l->overdue && lanes_tip_of(l, own, false) > own->committed;
+	uint32_t ticks = overdue ? max_u32(own->stuck_ticks, OVERDUE_TICKS + 1) : 0;
 	for (replica_set rest = l->pending; rest != 0; rest &= rest - 1) {
 		const struct data_lane *lane = &l->of[set_first(rest)];
 		if (lane->due > lane->committed)
@@ -44,12 +46,17 @@ lanes_waited_ticks(const struct lanes *l)
 	return ticks;
 }
 
+uint64_t
+lanes_oldest_ns(const struct lanes *l)
+{
+	uint64_t tick_ns = l->me->config.view_timeout_ns / LANES_TICKS;
+	return l->me->now_ns - min_u64(l->me->now_ns, lanes_waited_ticks(l) * tick_ns);
+}
+
 bool
 lanes_are_starved(const struct lanes *l)
 {
-	const struct data_lane *own = &l->of[l->me->config.self];
-	return lanes_waited_ticks(l) > STARVED_TICKS ||
-	       (l->overdue && lanes_tip_of(l, own, false) > own->committed);
+	return lanes_waited_ticks(l) > STARVED_TICKS;
 }
 
 static void

@@ -131,6 +131,8 @@ patience(const struct chain *r, uint64_t view)
 		uint32_t excess = r->failures - min_u32(r->failures, 2U * r->me.config.faults);
 		uint64_t first_ns =
 		    max_u64(whole_ns << HEARTBEAT_BACKOFF_FREE, PACES_PER_TIMEOUT * r->pace_ns);
+		/* A censor's own views are quick, so the mean is too short for the others'. */
+		first_ns = max_u64(first_ns, 2 * r->peak_ns);
 		return min_u64(whole_ns << r->backoff.doublings, timer_doubled(first_ns, excess));
 	}
 	if (r->suspects == 0 || r->backoff.doublings > 0 || r->pace_ns == 0 ||
@@ -177,6 +179,8 @@ pace_note(struct chain *r)
 	if (!r->working || r->high.head.view != r->view || r->given_up >= r->view)
 		return;
 	uint64_t taken_ns = r->me.now_ns - r->timer_ns;
+	if (r->heartbeat.passes > 0)
+		r->peak_ns = max_u64(r->peak_ns, taken_ns);
 	if (r->pace_ns > r->me.config.view_timeout_ns)
 		slow_pace_review(r, taken_ns);
 	if ((r->heartbeat.slow | r->laggards.mask) != 0 && hangs_on_suspect(r, r->view))
@@ -235,7 +239,9 @@ is_unable(const struct chain *r, uint16_t replica)
 	const struct heartbeat *h = &r->heartbeat;
 	bool beats =
 	    r->backoff.doublings > (set_has(h->heard, replica) ? 0 : HEARTBEAT_BACKOFF_FREE);
-	return beats && !set_has((h->alive | h->late) & ~h->fetching, replica) &&
+	/* Other slow writers get too little time anyway: see view_is_viable(). */
+	replica_set awaited = h->alive | (h->late & r->misjudged);
+	return beats && !set_has(awaited & ~h->fetching, replica) &&
 	       quorum_count(h->alive) >= r->me.quorum;
 }
 
@@ -365,6 +371,9 @@ static bool
 starvation_lasts(struct chain *r)
 {
 	uint64_t rotation = r->view / r->me.config.replicas_count;
+	if (has_lanes(r))
+		r->heartbeat.oldest_ns =
+		    max_u64(r->heartbeat.oldest_ns, lanes_oldest_ns(&r->lanes));
 	uint64_t since_ns = r->heartbeat.passes != 0 ? r->heartbeat.oldest_ns : r->me.now_ns;
 	heartbeat_on_batch(&r->heartbeat, rotation != r->passed_rotation, r->me.now_ns - since_ns);
 	r->passed_rotation = rotation;
@@ -378,10 +387,12 @@ pacemaker_on_commit(struct chain *r)
 	/* Liars may let only their own views succeed, and censor in those. */
 	bool starved = is_starved(r);
 	r->starved = starved && !r->me.config.stable_leader;
-	if (!starved)
+	if (!starved) {
 		heartbeat_on_batch(&r->heartbeat, false, 0);
-	else if (starvation_lasts(r))
+		r->peak_ns = 0;
+	} else if (starvation_lasts(r)) {
 		return;
+	}
 	uint64_t wanted = height_wanted(r);
 	if (wanted > r->wanted) {
 		r->barren = 0;

@@ -280,6 +280,7 @@ struct chain {
 	uint64_t tenure_ns; /* since when the leader has been it */
 	uint64_t lag_ns;    /* since when siblings have waited for the next commit */
 	uint64_t pace_ns;   /* what views take that end well: a running mean; 0: none has yet */
+	uint64_t peak_ns;   /* the longest such view while commits leave out a request */
 	replica_set quick;  /* leaders whose views were quick, since the last slow view */
 	uint32_t failures;  /* views that ended with a TC since the last commit, save for */
 	uint32_t explained; /* ... those for which a client may be to blame */

@@ -53,7 +53,11 @@ struct standing {
 	uint64_t rank;
 	uint64_t stable;
 	uint64_t hears; /* mask of the replicas heard lately; 0 if the sender cannot lead */
-	uint64_t early; /* 1: it overtakes the sender's lagging disk, so only `hears` counts */
+	/*
+	 * Not 0: it overtakes the sender's lagging disk, so only `hears` counts. The value is that
+	 * lag in nanoseconds; earlier releases send 1.
+	 */
+	uint64_t early;
 };
 
 /* The body of a STATUS in a wide cluster, where the digest has no room for it. */

@@ -116,7 +116,7 @@ status_say(const struct neobft *r, bool early, struct outbox *out)
 			hears |= replica_bit(i);
 	}
 	struct wide_standing said = {
-	    {r->start.rank, r->stable, set_lower(hears), early}, set_upper(hears)};
+	    {r->start.rank, r->stable, set_lower(hears), r->me.now_ns - read_ns}, set_upper(hears)};
 	struct draft draft = {
 	    .type = NEOBFT_STATUS,
 	    .flags = early ? SEND_FREE : 0,
@@ -146,13 +146,16 @@ on_status(struct neobft *r, const struct message *m, struct outbox *out)
 		p->linked_ns = r->me.now_ns;
 	if (standing.early != 0) {
 		p->lagged_ns = r->me.now_ns;
+		p->lag_ns = max_u64(p->lag_ns, standing.early == 1 ? TIME_NEVER : standing.early);
 		p->stuck_ns = p->stuck_ns != 0 ? p->stuck_ns : r->me.now_ns;
 		return;
 	}
-	/* A pause of this replica would pass for a long write, and excuse a hung disk later. */
+	/* A pause of this replica or its link would pass for a write, and excuse a hung disk. */
+	uint64_t run_ns = min_u64(p->lagged_ns - p->stuck_ns, p->lag_ns);
 	if (p->stuck_ns != 0 && p->stuck_ns >= leniency_woken_ns(&r->leniency, &r->me))
-		p->write_ns = max_u64(p->write_ns, p->lagged_ns - p->stuck_ns);
+		p->write_ns = max_u64(p->write_ns, run_ns);
 	p->stuck_ns = 0;
+	p->lag_ns = 0;
 	p->rank = max_u64(p->rank, standing.rank); /* a liar may replay an old one */
 	r->behind |= standing.rank > r->start.rank;
 	/* Answers wait for the disk, and would use up the envelopes that an early STATUS needs. */

@@ -105,6 +105,7 @@ struct peer {
 	uint64_t asked_rank;  /* of the STATUS last answered */
 	uint64_t asked_stable;
 	uint64_t stuck_ns; /* the first early one since its last ordinary one; 0: none */
+	uint64_t lag_ns;   /* the longest lag that its early ones have reported since */
 	uint64_t write_ns; /* the longest run of early ones that has ended */
 	struct stand stand;
 	struct start confirmed; /* the beginning that it confirms, ... */
@@ -215,9 +216,10 @@ struct neobft {
 	uint8_t tail32[32]; /* that state's digest, once it is executed */
 	uint64_t change_ns; /* when the change began */
 	struct backoff backoff;
-	uint64_t proof_view;  /* the last in which a late proof came */
-	uint64_t late_proofs; /* views in which one came, since a view has lasted long */
-	uint64_t early_pings; /* leader: challenges that may have preceded the pause */
+	uint32_t laggard_doublings; /* beyond the longest timeout: see awaits_laggard() */
+	uint64_t proof_view;	    /* the last in which a late proof came */
+	uint64_t late_proofs;	    /* views in which one came, since a view has lasted long */
+	uint64_t early_pings;	    /* leader: challenges that may have preceded the pause */
 	struct churn churn;
 	struct leniency leniency;
 	struct lag log_lag;

@@ -255,8 +255,10 @@ neobft_sync_settle(struct neobft *r, struct outbox *out)
 			outbox_diverged(out);
 		return;
 	}
-	if (proven->seq > r->start.seq)
+	if (proven->seq > r->start.seq) {
 		backoff_ease(r);
+		r->laggard_doublings = 0;
+	}
 	r->stable = proven->seq;
 	r->buried = 0;
 	r->trusted_ns = r->me.now_ns;

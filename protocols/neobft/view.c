@@ -42,6 +42,31 @@ wish_say(const struct neobft *r, struct outbox *out)
 
 static bool is_spare_relieved(const struct neobft *r);
 
+/*
+ * Does a checkpoint wait while a live replica lacks the view's starting state? A liar can help to
+ * begin each view and then withhold its votes. Every view then needs a whole state transfer, whose
+ * length has no bound, so the timeout keeps doubling.
+ */
+static bool
+awaits_laggard(const struct neobft *r)
+{
+	if (!r->active || r->voted <= r->stable || r->backoff.doublings < BACKOFF_DOUBLINGS_MAX)
+		return false;
+	for (replica_set left = member_others(&r->me); left != 0; left &= left - 1) {
+		const struct peer *p = &r->peers[set_first(left)];
+		if (r->me.now_ns - p->heard_ns < neobft_timeout_ns(r) && p->executed < r->start.seq)
+			return true;
+	}
+	return false;
+}
+
+/* Of a view that can succeed. */
+static uint64_t
+viable_timeout_ns(const struct neobft *r)
+{
+	return timer_doubled(neobft_timeout_ns(r), awaits_laggard(r) ? r->laggard_doublings : 0);
+}
+
 /* Once it has sent a VIEW-CHANGE, a replica binds itself no more in the views before. */
 void
 neobft_view_leave(struct neobft *r, uint64_t view, struct outbox *out)
@@ -55,6 +80,8 @@ neobft_view_leave(struct neobft *r, uint64_t view, struct outbox *out)
 		r->spare_doublings = min_u32(r->spare_doublings + 1, SPARE_DOUBLINGS_MAX);
 	else if (r->active && lasted && !neobft_is_spare(r, neobft_source(r)))
 		r->spare_doublings = 0;
+	r->laggard_doublings +=
+	    awaits_laggard(r) && r->me.now_ns - r->change_ns > viable_timeout_ns(r) / 2;
 	r->active = false;
 	r->starting = false;
 	r->offered.present = false;
@@ -518,7 +545,7 @@ patience_ns(const struct neobft *r)
 	bool led = r->active || (staying & replica_bit((uint32_t)neobft_leader(r))) != 0;
 	led &= r->active || !r->offered.present || !offer_is_unprovable(r);
 	bool viable = neobft_awaits_state(r) || (led && quorum_count(staying) >= r->me.quorum);
-	return viable ? neobft_timeout_ns(r) : churn_timeout_ns(&r->churn, &r->me);
+	return viable ? viable_timeout_ns(r) : churn_timeout_ns(&r->churn, &r->me);
 }
 
 /* The doubled timeout is for slow networks. A view that has visibly failed gets the plain one. */

@@ -17,6 +17,7 @@
 enum {
 	CLIENT_DOUBLINGS_MAX = 5,    /* the longest interval is retry_ns << 5, ... */
 	CLIENT_DOUBLINGS_USUAL = 3,  /* ... or << 3, where answers usually take less */
+	CLIENT_RESULT_SHORT = 1024,  /* bytes: such a reply fits a frame at the usual MTU */
 	CLIENT_PATIENCE = 4,	     /* times the usual latency, at least */
 	CLIENT_TICKS_PER_RETRY = 64, /* how finely timers are told apart */
 };
@@ -250,9 +251,12 @@ client_slots_again(struct client_slots *c, uint32_t index, uint64_t now_ns)
 	interval_ns = interval_ns < most_ns ? interval_ns : most_ns;
 	/*
 	 * Jitter, or slots that began together would overflow the same queue at every try. Long
-	 * requests overflow the few buffers for reassembly much sooner.
+	 * requests overflow the few buffers for reassembly much sooner. So may long replies, which
+	 * is costly once the interval has stopped growing.
 	 */
-	if (o->tries == CLIENT_DOUBLINGS_MAX || o->op_size > ENVELOPE_SIZE_MIN)
+	bool long_reply = c->config.result_size_max > CLIENT_RESULT_SHORT;
+	if (o->tries >= (long_reply ? CLIENT_DOUBLINGS_USUAL : CLIENT_DOUBLINGS_MAX) ||
+	    o->op_size > ENVELOPE_SIZE_MIN)
 		interval_ns -=
 		    random_mix(now_ns + client_slots_number(c, index)) % (interval_ns / 4);
 	wheel_arm(&c->wheel, index, now_ns + interval_ns);

@@ -32,17 +32,27 @@ prompt_answer_ends_backoff(void)
 	CU_ASSERT_EQUAL(retries_waited(RETRY_NS + 1), 32);
 }
 
-/* Two slots ask at once, and again at once. Will their second retries coincide? */
+struct retried {
+	uint32_t op_size;
+	uint32_t result_size_max;
+	uint16_t tries; /* before this one */
+};
+
+/* Two slots ask at once, and again at once. Will their next retries coincide? */
 static bool
-retries_coincide(uint32_t op_size)
+retries_coincide(struct retried how)
 {
 	struct client_slots c;
 	uint64_t memory[32] = {0};
-	const struct protocol_config config = {
-	    .retry_ns = RETRY_NS, .instances_count = 1, .slots_count = 2};
+	const struct protocol_config config = {.retry_ns = RETRY_NS,
+	    .instances_count = 1,
+	    .slots_count = 2,
+	    .result_size_max = how.result_size_max};
 	client_slots_init(&c, &config, memory);
-	for (uint16_t slot = 0; slot < 2; slot++)
-		client_slots_submit(&c, &(struct submit){.slot = slot, .op_size = op_size}, 0);
+	for (uint16_t slot = 0; slot < 2; slot++) {
+		client_slots_submit(&c, &(struct submit){.slot = slot, .op_size = how.op_size}, 0);
+		c.list[slot].tries = how.tries;
+	}
 	for (uint32_t i = 0; i < 2; i++)
 		client_slots_again(&c, client_slots_expire(&c, 2UL * RETRY_NS), 2UL * RETRY_NS);
 	return c.wheel.entries[0].due_ns == c.wheel.entries[1].due_ns;
@@ -51,12 +61,14 @@ retries_coincide(uint32_t op_size)
 static void
 long_retries_spread(void)
 {
-	CU_ASSERT_TRUE(retries_coincide(64));
-	CU_ASSERT_FALSE(retries_coincide(3000));
+	CU_ASSERT_TRUE(retries_coincide((struct retried){64, 64, 0}));
+	CU_ASSERT_FALSE(retries_coincide((struct retried){3000, 64, 0}));
+	CU_ASSERT_TRUE(retries_coincide((struct retried){64, 64, 2}));
+	CU_ASSERT_FALSE(retries_coincide((struct retried){64, 3000, 2}));
 }
 
 static const struct unit_story stories[] = {
-    {"the retries of long requests do not stay together", long_retries_spread},
+    {"the retries of long requests and replies do not stay together", long_retries_spread},
     {"any prompt answer ends the longest intervals", prompt_answer_ends_backoff},
 };
 

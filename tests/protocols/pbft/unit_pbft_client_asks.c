@@ -17,7 +17,8 @@ retransmissions_to_all(void)
 	expect_asked(0);
 	for (uint32_t i = 0; i < sizeof(factors) / sizeof(factors[0]); i++) {
 		uint64_t jitter_ns = factors[i] * RETRY_NS - wait_for_send();
-		CU_ASSERT(jitter_ns <= (i < 5 ? 0 : factors[i] * RETRY_NS / 4));
+		/* The rig's results may be long, so jitter begins with the longest interval. */
+		CU_ASSERT(jitter_ns <= (i < 3 ? 0 : factors[i] * RETRY_NS / 4));
 		expect_asked_all();
 		CU_ASSERT_EQUAL(pbft_client.retransmissions(rig.self), i + 1);
 	}

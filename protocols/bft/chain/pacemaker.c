@@ -338,17 +338,23 @@ height_wanted(const struct chain *r)
 }
 
 static bool
+block_holds(const struct chain *r, const struct block *b, const struct message_header *request)
+{
+	struct batch_cursor cursor = batch_cursor(tree_batch(&r->tree, b), b->batch_size);
+	for (struct message m; batch_next(&cursor, &r->me.scope, &m);) {
+		if (m.header->sender == request->sender && m.header->seq >= request->seq)
+			return true;
+	}
+	return false;
+}
+
+static bool
 awaits_execution(const struct chain *r, const struct message_header *request)
 {
 	for (uint64_t height = r->committed; height > r->executed; height--) {
 		const struct block *b = chain_at(r, height);
-		if (b == NULL)
+		if (b == NULL || block_holds(r, b, request))
 			return true;
-		struct batch_cursor cursor = batch_cursor(tree_batch(&r->tree, b), b->batch_size);
-		for (struct message m; batch_next(&cursor, &r->me.scope, &m);) {
-			if (m.header->sender == request->sender && m.header->seq >= request->seq)
-				return true;
-		}
 	}
 	return false;
 }
@@ -380,6 +386,23 @@ starvation_lasts(struct chain *r)
 	return r->heartbeat.passes > STARVED_ROTATIONS || r->me.config.stable_leader;
 }
 
+/* A certified block holds the oldest request. Liars may yet fork, so that counts only once. */
+static bool
+starvation_ends(struct chain *r)
+{
+	const struct pool *pool = &r->requests.pool;
+	if (has_lanes(r) || r->me.config.stable_leader || r->included_ns == r->requests.head_ns)
+		return false;
+	const struct block *b = tree_find(&r->tree, r->high.head.digest32);
+	for (; b != NULL && b->height > r->committed; b = tree_parent(&r->tree, b)) {
+		if (block_holds(r, b, pool_request(pool, pool->first - 1))) {
+			r->included_ns = r->requests.head_ns;
+			return true;
+		}
+	}
+	return false;
+}
+
 void
 pacemaker_on_commit(struct chain *r)
 {
@@ -390,7 +413,7 @@ pacemaker_on_commit(struct chain *r)
 	if (!starved) {
 		heartbeat_on_batch(&r->heartbeat, false, 0);
 		r->peak_ns = 0;
-	} else if (starvation_lasts(r)) {
+	} else if (starvation_lasts(r) && !starvation_ends(r)) {
 		return;
 	}
 	uint64_t wanted = height_wanted(r);

@@ -290,6 +290,7 @@ struct chain {
 	uint64_t unserved;	  /* 1 + `asked` when an own block with requests last failed */
 	bool starved;		  /* leaders rotate, and the last commit left out an old request */
 	uint64_t passed_rotation; /* the last rotation that heartbeat.passes has counted */
+	uint64_t included_ns;	  /* head_ns of the last starved request that a block has taken */
 	uint64_t tick_at_ns;
 	uint64_t tick;
 	uint64_t tick_committed;

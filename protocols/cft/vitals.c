@@ -64,6 +64,7 @@ static void
 disk_probe_send(struct vitals *v, struct outbox *out)
 {
 	const struct member *me = v->me;
+	v->disk_sent_ns = me->now_ns;
 	v->disk_due_ns = me->now_ns + (me->config.view_timeout_ns / DISK_PART << v->disk_pending);
 	v->disk_pending += v->disk_pending < DISK_PENDING_MAX;
 	vitals_send(v, replica_bit(me->config.self), question(v, VITALS_DISK), out);
@@ -309,8 +310,12 @@ vitals_take(
 			return disk_judge(v, event->now_ns - probe.clock.sent_ns, role.leads);
 		return 0;
 	case VITALS_LAG:
-		if (m->own && ours)
-			disk_lag_on_probe(&v->lag, probe.clock.sent_ns);
+		if (!m->own || !ours)
+			return 0;
+		disk_lag_on_probe(&v->lag, probe.clock.sent_ns);
+		/* Probes come back in order, so earlier ones have been lost. */
+		if (probe.clock.sent_ns > v->disk_sent_ns)
+			v->disk_pending = 0;
 		return 0;
 	default:
 		return 0;

@@ -53,6 +53,7 @@ struct vitals {
 	uint32_t disk_pending; /* disk probes since one came back; each doubles the pause */
 	uint64_t disk_ns;      /* running mean of the own disk's latency */
 	uint64_t disk_written; /* the argument of the last vitals_disk_probe() that sent one */
+	uint64_t disk_sent_ns; /* when the last disk probe was sent */
 	uint64_t disk_due_ns;  /* when the next disk probe may be sent */
 	uint64_t slow_ns;      /* since when the own disk is the slow one; 0: it is not */
 	uint64_t gap_ns; /* so much longer may peers be silent, since links deliver in bursts */

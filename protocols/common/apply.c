@@ -68,7 +68,9 @@ apply_requeue(const struct apply *a, const struct log *log, struct requests *q)
 void
 apply_fetch(struct apply *a, uint64_t seq, const uint8_t *state32, struct outbox *out)
 {
-	apply_transfer(seq, state32, out)->forward = a->bookmark != NULL;
+	/* A sibling may have heard of a later checkpoint, and have no log left below that. */
+	apply_transfer(seq, state32, out)->forward =
+	    a->bookmark != NULL || a->me->config.instances_count > 1;
 	a->moving = true;
 	a->fetching = seq;
 	a->transferred_ns = a->me->now_ns;

@@ -42,22 +42,37 @@ wish_say(const struct neobft *r, struct outbox *out)
 
 static bool is_spare_relieved(const struct neobft *r);
 
+/* The peers' messages may queue behind the state's blocks, so their silence then shows nothing. */
+static bool
+is_laggard(const struct neobft *r)
+{
+	return r->fetching.seq != 0 && r->backoff.doublings == BACKOFF_DOUBLINGS_MAX;
+}
+
+/* While a checkpoint waits: the live replicas, even deaf ones, that lack the starting state. */
+static replica_set
+laggards_find(const struct neobft *r)
+{
+	replica_set laggards = 0;
+	if (!r->active || r->voted <= r->stable || r->backoff.doublings < BACKOFF_DOUBLINGS_MAX)
+		return 0;
+	for (replica_set left = member_others(&r->me); left != 0; left &= left - 1) {
+		const struct peer *p = &r->peers[set_first(left)];
+		if (r->me.now_ns - p->heard_ns < neobft_timeout_ns(r) && p->executed < r->start.seq)
+			laggards |= left & -left;
+	}
+	return laggards;
+}
+
 /*
- * Does a checkpoint wait while a live replica lacks the view's starting state? A liar can help to
- * begin each view and then withhold its votes. Every view then needs a whole state transfer, whose
- * length has no bound, so the timeout keeps doubling.
+ * A liar can help to begin each view and then withhold its votes. Every view then needs a whole
+ * state transfer, whose length has no bound, so the timeout keeps doubling. It must do so at the
+ * laggard too, whose WISH the liar would join.
  */
 static bool
 awaits_laggard(const struct neobft *r)
 {
-	if (!r->active || r->voted <= r->stable || r->backoff.doublings < BACKOFF_DOUBLINGS_MAX)
-		return false;
-	for (replica_set left = member_others(&r->me); left != 0; left &= left - 1) {
-		const struct peer *p = &r->peers[set_first(left)];
-		if (r->me.now_ns - p->heard_ns < neobft_timeout_ns(r) && p->executed < r->start.seq)
-			return true;
-	}
-	return false;
+	return is_laggard(r) || laggards_find(r) != 0;
 }
 
 /* Of a view that can succeed. */
@@ -496,7 +511,7 @@ static bool
 cannot_begin(const struct neobft *r)
 {
 	const struct source *s = &r->sources[neobft_sequencer_of(&r->me.config, r->me.view)];
-	if (neobft_awaits_state(r))
+	if (neobft_awaits_state(r) || is_laggard(r))
 		return false;
 	/* A slow leader may be the only one that can offer what this replica cannot show. */
 	uint32_t leader = (uint32_t)neobft_leader(r);
@@ -527,8 +542,9 @@ static replica_set
 staying_find(const struct neobft *r)
 {
 	replica_set staying = 0;
+	replica_set laggards = laggards_find(r);
 	for (uint32_t i = 0; i < r->me.config.replicas_count; i++) {
-		if (may_take_part(r, i) && r->peers[i].wish <= r->me.view)
+		if ((may_take_part(r, i) || set_has(laggards, i)) && r->peers[i].wish <= r->me.view)
 			staying |= replica_bit(i);
 	}
 	return staying;
@@ -544,7 +560,8 @@ patience_ns(const struct neobft *r)
 	replica_set staying = staying_find(r);
 	bool led = r->active || (staying & replica_bit((uint32_t)neobft_leader(r))) != 0;
 	led &= r->active || !r->offered.present || !offer_is_unprovable(r);
-	bool viable = neobft_awaits_state(r) || (led && quorum_count(staying) >= r->me.quorum);
+	bool viable = neobft_awaits_state(r) || is_laggard(r) ||
+		      (led && quorum_count(staying) >= r->me.quorum);
 	return viable ? viable_timeout_ns(r) : churn_timeout_ns(&r->churn, &r->me);
 }
 

@@ -232,6 +232,21 @@ censor_add(struct drawer *d, replica_set client)
 		   .to = d->liars});
 }
 
+/* Liars withhold their replies and last votes, and grow impatient as if nobody lagged. */
+static void
+desertion_add(struct drawer *d, replica_set laggard)
+{
+	const struct protocol_traits *known = d->sim->config->protocol.known;
+	struct fault f = {.kind = FAULT_SILENT, .from = d->liars, .to = d->clients, .amount = 1000};
+	lasting_add(d, f);
+	f.to = d->replicas;
+	for (f.type = MESSAGE_PROTOCOL; f.type < known->types_end; f.type++) {
+		if ((sim_type_mask(f.type) & known->stages[1]) != 0 && chance(d, 60))
+			lasting_add(d, f);
+	}
+	link_add(d, FAULT_ONE_WAY, laggard, d->liars, 0);
+}
+
 void
 search_fairness_ending(struct drawer *d, bool liars_go_on)
 {
@@ -251,8 +266,14 @@ search_fairness_ending(struct drawer *d, bool liars_go_on)
 		link_add(d, FAULT_LEADER, d->liars, d->liars | twins_of(d), 0);
 	/* Beside a degraded leader, the transfer has to fit the longest view. */
 	uint64_t late = degrades ? 1 + below(d, 2) : PICK(&d->random, 1, 2, 4, 8, 14, 20, 40);
-	if (shields || chance(d, degrades ? 25 : 12))
-		laggard_hinder(d, one_of(d, d->replicas & ~d->liars & ~replica), late);
+	/* Beside a liar, it should often outlast the longest view. */
+	if (shields && chance(d, 40))
+		late = PICK(&d->random, 20, 40, 40);
+	replica_set laggard = 0;
+	if (shields || chance(d, degrades ? 25 : 12)) {
+		laggard = one_of(d, d->replicas & ~d->liars & ~replica);
+		laggard_hinder(d, laggard, late);
+	}
 	/* A client that has missed replies must be able to ask for them again. */
 	step_now(d, STEPS_COUNT);
 	if (dead != 0 && !alone)
@@ -266,8 +287,10 @@ search_fairness_ending(struct drawer *d, bool liars_go_on)
 		survivors_hinder(d, client);
 		return;
 	}
-	if (shields && chance(d, 70))
+	if (shields && chance(d, 55))
 		censor_add(d, client);
+	else if (shields && chance(d, 60))
+		desertion_add(d, laggard);
 	else if (lies)
 		liars_draw(d, client);
 	if (d->clients_lie && !alone && chance(d, 70))

@@ -451,19 +451,27 @@ heartbeat_censored_ns(const struct heartbeat *h, uint64_t began_ns)
 {
 	if (h->passes < HEARTBEAT_CENSORED_PASSES || began_ns < h->oldest_ns)
 		return 0;
-	uint32_t doublings = BACKOFF_DOUBLINGS_MAX + 1 + h->passes - HEARTBEAT_CENSORED_PASSES;
-	return min_u64(
-	    timer_doubled(h->me->config.view_timeout_ns, doublings), (began_ns - h->oldest_ns) / 2);
+	return min_u64(2 * h->waited_ns, (began_ns - h->oldest_ns) / 2);
 }
 
+/* A view without a transfer needs no more than the longest timeout, however old the request. */
 static void
 censorship_review(struct heartbeat *h)
 {
-	if (h->passes >= HEARTBEAT_CENSORED_PASSES)
-		h->transfers |= h->fetches || heartbeat_laggards(h) != 0;
-	if (*h->view != h->ticked_view && h->transfers)
-		h->censored_ns = heartbeat_censored_ns(h, h->me->now_ns);
-	h->ticked_view = *h->view;
+	if (*h->view != h->ticked_view) {
+		/* A view that has outlasted its timeout has had no quorum. */
+		uint64_t allowed_ns =
+		    max_u64(h->me->config.view_timeout_ns << BACKOFF_DOUBLINGS_MAX,
+			heartbeat_censored_ns(h, h->began_ns));
+		if (h->passes > 0)
+			h->waited_ns =
+			    max_u64(h->waited_ns, min_u64(h->me->now_ns - h->began_ns, allowed_ns));
+		h->ticked_view = *h->view;
+		h->began_ns = h->me->now_ns;
+		h->censored_ns = 0;
+	}
+	if (h->censored_ns == 0 && (h->fetches || heartbeat_laggards(h) != 0))
+		h->censored_ns = heartbeat_censored_ns(h, h->began_ns);
 }
 
 void

@@ -64,9 +64,11 @@ struct heartbeat {
 	uint64_t oldest_ns;   /* when the oldest waiting request came, as of the last batch */
 	uint32_t passes;      /* views that have made progress without it */
 	uint64_t passed_view; /* the last of them */
-	bool transfers;	      /* some replica has fetched a state while it was censored */
 	uint64_t ticked_view; /* the view at the last tick */
-	uint64_t censored_ns; /* then heartbeat_censored_ns() of that view; else 0 */
+	uint64_t began_ns;    /* the first tick in that view */
+	uint64_t waited_ns;   /* the longest view since the first pass */
+	uint64_t
+	    censored_ns; /* its heartbeat_censored_ns(), once some replica fetches a state in it */
 };
 
 /* The handler cell of a heartbeat (common/dispatch.h), for a replica in `view`. */
@@ -132,7 +134,7 @@ heartbeat_on_batch(struct heartbeat *h, bool first, uint64_t waited_ns)
 {
 	if (h->oldest_ns != h->me->now_ns - waited_ns) {
 		h->passes = 0;
-		h->transfers = false;
+		h->waited_ns = 0;
 		h->censored_ns = 0;
 	}
 	h->oldest_ns = h->me->now_ns - waited_ns;
@@ -159,8 +161,8 @@ heartbeat_view_is_viable(const struct heartbeat *h, replica_set leaders, replica
 
 /*
  * A censor can make each correct view begin with a state transfer, whose length has no bound. So
- * each further pass doubles the longest timeout, up to half of the request's age when the view
- * began. 0: no request is censored.
+ * a view may last twice as long as any before it, up to half of the request's age when it began.
+ * 0: no request is censored.
  */
 uint64_t heartbeat_censored_ns(const struct heartbeat *h, uint64_t began_ns);
 

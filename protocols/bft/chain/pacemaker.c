@@ -183,7 +183,9 @@ pace_note(struct chain *r)
 		r->peak_ns = max_u64(r->peak_ns, taken_ns);
 	if (r->pace_ns > r->me.config.view_timeout_ns)
 		slow_pace_review(r, taken_ns);
-	if ((r->heartbeat.slow | r->laggards.mask) != 0 && hangs_on_suspect(r, r->view))
+	/* Every view may hang on a suspect, and an outage's mean would keep the timeout doubled. */
+	bool eases = r->backoff.doublings > 0 && taken_ns < r->pace_ns;
+	if ((r->heartbeat.slow | r->laggards.mask) != 0 && hangs_on_suspect(r, r->view) && !eases)
 		return;
 	if (r->pace_ns == 0)
 		r->pace_ns = taken_ns;
@@ -467,7 +469,13 @@ tenure_deadline(const struct chain *r, uint64_t wait_ns)
 		since_ns = min_u64(since_ns, r->lag_ns);
 	if (!r->me.config.stable_leader || since_ns == TIME_NEVER)
 		return TIME_NEVER;
-	return max_u64(since_ns, r->tenure_ns) + CHAIN_VIEWS_PER_REQUEST * wait_ns;
+	/* A censored request's age counts as of the tenure's start, or the deadline would recede.
+	 */
+	uint64_t usual_ns = r->me.config.view_timeout_ns << BACKOFF_DOUBLINGS_MAX;
+	uint64_t most_ns = max_u64(
+	    CHAIN_VIEWS_PER_REQUEST * usual_ns, heartbeat_censored_ns(&r->heartbeat, r->tenure_ns));
+	return max_u64(since_ns, r->tenure_ns) +
+	       min_u64(CHAIN_VIEWS_PER_REQUEST * wait_ns, most_ns);
 }
 
 /* The leader has begun another view without the oldest request, whose time was over. */

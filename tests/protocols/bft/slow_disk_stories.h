@@ -249,6 +249,38 @@ dead_primary_after_passes(void)
 	}
 }
 
+/* Spends so many timeouts in the next view, and returns the extension that this view got. */
+static uint64_t
+censored_view_spend(struct heartbeat *h, struct member *me, uint64_t timeouts, bool moving)
+{
+	me->view++;
+	heartbeat_tick(h, &(struct heartbeat_status){0}, NULL);
+	me->now_ns += timeouts * me->config.view_timeout_ns;
+	heartbeat_tick(h, &(struct heartbeat_status){.moving = moving}, NULL);
+	heartbeat_tick(h, &(struct heartbeat_status){0}, NULL);
+	return h->censored_ns / me->config.view_timeout_ns;
+}
+
+static void
+censored_views_grow_when_used_up(void)
+{
+	struct heartbeat h;
+	rig_open(1, true);
+	struct member me = *rig.nodes[PEER].me;
+	me.config.durable = false;
+	me.now_ns = 100000 * me.config.view_timeout_ns;
+	heartbeat_init(&h, &me, RIG_HEARTBEAT);
+	censored_view_spend(&h, &me, 0, false);
+	h.passes = 20;
+	CU_ASSERT_EQUAL(censored_view_spend(&h, &me, 64, true), 0);
+	CU_ASSERT_EQUAL(censored_view_spend(&h, &me, 128, true), 128);
+	CU_ASSERT_EQUAL(censored_view_spend(&h, &me, 64, false), 0);
+	CU_ASSERT_EQUAL(censored_view_spend(&h, &me, 9000, true), 256); /* in an outage */
+	CU_ASSERT_EQUAL(censored_view_spend(&h, &me, 2, true), 512);
+	heartbeat_on_batch(&h, true, 1);
+	CU_ASSERT(h.censored_ns == 0 && h.waited_ns == 0);
+}
+
 static void
 short_views_are_passes(void)
 {
@@ -395,6 +427,7 @@ static const struct unit_story stories[] = {
     {"leniency needs disputes without service", leniency_needs_disputes_without_service},
     {"a liar cannot keep views too short for a slow disk", liar_shortens_views},
     {"a censor cannot hide in short views", short_views_are_passes},
+    {"only used-up views with a transfer outgrow the cap", censored_views_grow_when_used_up},
     {"a request that is passed over buys a dead primary no time", dead_primary_after_passes},
     {"a slow disk is waited for although a prompt liar seems to stand in", liar_withholds_votes},
     {"and although that liar has left every view", liar_leaves_every_view},

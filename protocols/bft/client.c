@@ -12,6 +12,7 @@
 #include "protocols/bft/client_path.h"
 
 #include "protocols/bft/client_routes.h"
+#include "protocols/bft/client_sequencers.h"
 #include "protocols/bft/read_queue.h"
 #include "protocols/common/numbers.h"
 
@@ -298,24 +299,6 @@ bft_client_screen(const void *self, const struct message *m, struct claims *clai
 
 /* ---- asking --------------------------------------------------------------------- */
 
-/* Retries try the sequencers in turn, in any view. f + 1 replicas relay later ones, then all. */
-static void
-sequencer_address(const struct client *c, struct slot *slot, uint64_t view, struct client_ask *ask)
-{
-	const struct protocol_config *config = &c->ops.config;
-	if (slot->retries == 0)
-		slot->first_sequencer = (uint8_t)c->asking.sequencer_of(config, view);
-	uint64_t sequencer =
-	    ((uint32_t)slot->first_sequencer + slot->retries) % config->sequencers_count;
-	ask->to = replica_bit(config->replicas_count + sequencer);
-	if (slot->retries < 2 && c->wary_left == 0)
-		return;
-	ask->to |= quorum_everybody(
-	    slot->retries < 4 ? quorum_weak(config->faults) : config->replicas_count);
-	ask->flags |= sequencer << BFT_SEQUENCER_SHIFT;
-	ask->flags |= (c->ops.retransmissions + 1) << BFT_ATTEMPT_SHIFT;
-}
-
 static void
 ask(struct client *c, uint32_t index, bool all, struct outbox *out)
 {
@@ -340,7 +323,7 @@ ask(struct client *c, uint32_t index, bool all, struct outbox *out)
 	    slot->retries % 2 == set_has(slot->objectors, leader))
 		ask.proof = PROOF_SIGNATURE;
 	if (c->asking.sequencer_of != NULL)
-		sequencer_address(c, slot, view, &ask);
+		bft_sequencer_address(c, slot, view, &ask);
 	if (c->asking.path != NULL && c->asking.path->address != NULL)
 		c->asking.path->address(c, index, &ask);
 	client_slots_send(&c->ops, index, &ask, out);
@@ -383,6 +366,8 @@ ask_again(struct client *c, uint32_t index, uint64_t now_ns, struct outbox *out)
 		client_slots_untime(&c->ops, index);
 		c->ops.doublings = 0;
 	}
+	if (c->asking.sequencer_of != NULL)
+		bft_sequencer_round_review(c, index, now_ns);
 	client_slots_again(&c->ops, index, now_ns);
 	client_slots_share(&c->ops, index, now_ns);
 	if (c->ops.doublings >= c->asking.wary_doublings)
@@ -631,6 +616,7 @@ complete_with(struct client *c, uint32_t index, const struct event *event, const
 	uint32_t head = size >= c->asking.head_size ? c->asking.head_size : 0;
 	bool fits = body_fits(c, size);
 	struct completion *done = client_slots_complete(&c->ops, index, event->now_ns, out);
+	c->answered_ns = event->now_ns;
 	c->results_too_large += !fits;
 	done->lost = (size == 0 && m->header->type == MESSAGE_REPLY_LOST) || !fits;
 	done->size = fits ? size - head : 0;

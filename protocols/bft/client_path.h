@@ -69,6 +69,7 @@ struct client {
 	uint32_t probe;	      /* 1 + a slot whose request tests the way to a leader; 0: none */
 	uint16_t probed;      /* that leader */
 	uint64_t asked_ns;    /* when the newest request was first sent */
+	uint64_t answered_ns; /* when an operation last completed; 0: none has */
 	uint64_t probe_ns;    /* the same of the probe */
 	uint64_t slow_ns;     /* what the last probe took, if a sample follows it; else 0 */
 	uint64_t usual_ns;    /* a probe that takes longer is slow */

@@ -3,6 +3,7 @@ protocols_sources += files(
   'changes.c',
   'checkpoints.c',
   'client.c',
+  'client_sequencers.c',
   'endorsements.c',
   'heartbeat.c',
   'intake.c',

@@ -95,9 +95,49 @@ retries_reach_each_sequencer_in_time(void)
 	}
 }
 
+/* Another slot's operation is answered at once. */
+static void
+other_serve(void)
+{
+	static const uint8_t op[8];
+	rig.slot = SLOT + 1;
+	step(&(struct event){
+	    .type = EVENT_SUBMIT, .submit = {.op = op, .op_size = sizeof(op), .slot = rig.slot}});
+	rig.timestamp = rig.out.sends[0].header->seq;
+	for (uint16_t from = 0; rig.out.completions_count == 0; from++) {
+		CU_ASSERT_FATAL(from < rig.config.replicas_count);
+		write_message(from, MESSAGE_REPLY, "", 0);
+		seal_as(from);
+		CU_ASSERT_EQUAL(arrive(), STEPPED);
+	}
+}
+
+static void
+slow_retries_stay_with_a_serving_sequencer(void)
+{
+	struct protocol_config config = config_of(4, 1);
+	static const uint8_t op[8];
+	config.sequencers_count = 3;
+	client_open(&config);
+	step(&(struct event){
+	    .type = EVENT_SUBMIT, .submit = {.op = op, .op_size = sizeof(op), .slot = SLOT}});
+	for (uint32_t retry = 0; retry < 8; retry++)
+		wait_for_send();
+	replica_set serving = replica_bit(4 + neobft_sequencer_of(&config, 0));
+	for (uint32_t retry = 0; retry < 8; retry++) {
+		other_serve();
+		wait_for_send();
+		CU_ASSERT((rig.out.sends[0].to & serving) != 0);
+	}
+	wait_for_send();
+	CU_ASSERT((rig.out.sends[0].to & serving) == 0);
+	client_close();
+}
+
 static const struct unit_story stories[] = {
     {"sequencers meet every leader", sequencers_meet_every_leader},
     {"retries reach each sequencer in time", retries_reach_each_sequencer_in_time},
+    {"slow retries stay with a serving sequencer", slow_retries_stay_with_a_serving_sequencer},
 };
 
 UNIT_MAIN("neobft_turns", stories)

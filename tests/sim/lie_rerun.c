@@ -199,6 +199,7 @@ flood(struct sim *sim, const struct fault *f, const struct sim_overheard *o, uin
 	if (sim->config->trace != NULL)
 		trace_message(sim, copy.from, to, o->packet, "old, many times");
 	o->packet->references += FLOOD_COPIES;
+	sim->steps_max += FLOOD_COPIES;
 	for (uint32_t i = 0; i < FLOOD_COPIES; i++)
 		network_post(&sim->network, &copy);
 }

@@ -371,11 +371,19 @@ struct sim_service {
 	    current_ns;	    /* the horizon, or the last moment at which a replica was catching up */
 	uint64_t looked_ns; /* when each client's wait was last judged */
 	uint64_t excused;   /* view timeouts that a documented limit of the mode adds */
+	uint64_t leapt_ns;  /* the sum of the timer clocks' leaps */
+	uint64_t laggard_ns;  /* how long a degraded replica's transfer may be awaited */
 	uint64_t broken_view; /* the view that was under way at the horizon */
 	uint64_t broken_ns;   /* how long it has lasted since, while a liar was a backup */
 	uint64_t views_sum;   /* of the instances at the horizon, */
 	bool split;	      /* and whether a correct replica had left one of those views */
 	replica_set impaired; /* nodes that are up but may be unable to lead, mask */
+	uint64_t timed_ns;    /* when `views` were last looked at; here, times include the leaps */
+	uint64_t longest_ns;  /* of the views before the horizon in which clients have waited */
+	struct sim_timed_view {
+		uint64_t number;
+		uint64_t began_ns;
+	} views[LIMIT_INSTANCES];
 };
 
 enum { SIM_RERUN_TYPES = MESSAGE_PROTOCOL + 32, SIM_RERUN_AGES = 8 };

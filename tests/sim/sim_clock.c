@@ -49,6 +49,7 @@ node_clock_set(struct sim_node *node, uint64_t rate, uint64_t jump_ns)
 void
 sim_clocks_leap(struct sim *sim, replica_set nodes, uint64_t leap_ns)
 {
+	sim->service.leapt_ns += leap_ns;
 	for (uint16_t i = 0; i < sim->nodes_count; i++) {
 		struct sim_node *node = &sim->nodes[i];
 		if (!set_has(nodes, i))

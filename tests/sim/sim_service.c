@@ -64,7 +64,29 @@ timeouts_max(const struct sim *sim)
 	uint64_t liars = set_count(replicas & sim->liars);
 	uint64_t broken =
 	    min_u64(sim->service.broken_ns / sim->options.view_timeout_ns, LIAR_TIMEOUTS);
-	return sim_service_timeouts(faulty) + LIAR_TIMEOUTS * liars + broken + sim->service.excused;
+	uint64_t laggard = sim->service.laggard_ns / sim->options.view_timeout_ns;
+	return sim_service_timeouts(faulty) + LIAR_TIMEOUTS * liars + broken + laggard +
+	       sim->service.excused;
+}
+
+struct span {
+	uint64_t lowest;
+	uint64_t highest;
+};
+
+/* Of one instance's views in the core. */
+static struct span
+views_span(const struct sim *sim, uint32_t instance)
+{
+	struct span span = {UINT64_MAX, 0};
+	for (replica_set left = sim->core; left != 0; left &= left - 1) {
+		const struct sim_node *node = &sim->nodes[set_first(left)];
+		if (node->replica == NULL)
+			continue;
+		uint64_t view = node->machine->view(node_machine(node, instance));
+		span = (struct span){min_u64(span.lowest, view), max_u64(span.highest, view)};
+	}
+	return span;
 }
 
 /* Sums each instance's lowest view in the core. `split`: a replica has left one of them. */
@@ -73,37 +95,46 @@ lowest_views_sum(const struct sim *sim, bool *split)
 {
 	uint64_t sum = 0;
 	for (uint32_t i = 0; i < sim->options.instances; i++) {
-		uint64_t lowest = UINT64_MAX;
-		uint64_t highest = 0;
-		for (replica_set left = sim->core; left != 0; left &= left - 1) {
-			const struct sim_node *node = &sim->nodes[set_first(left)];
-			if (node->replica == NULL)
-				continue;
-			uint64_t view = node->machine->view(node_machine(node, i));
-			lowest = min_u64(lowest, view);
-			highest = max_u64(highest, view);
-		}
-		sum += lowest;
-		*split |= highest > lowest;
+		struct span span = views_span(sim, i);
+		sum += span.lowest;
+		*split |= span.highest > span.lowest;
 	}
 	return sum;
 }
 
-/* broken_view_follow() sees only the instance with the highest view. */
+static bool
+impaired_replica_fetches(const struct sim *sim)
+{
+	replica_set left = sim->service.impaired & set_below(sim->replicas_count);
+	for (; left != 0; left &= left - 1) {
+		const struct replica *r = sim->nodes[set_first(left)].replica;
+		if (r != NULL && r->transfer.active)
+			return true;
+	}
+	return false;
+}
+
+/*
+ * broken_view_follow() sees only the instance with the highest view, and only liars. A replica that
+ * never gets its state passes for a slow voter, too.
+ */
 static void
 broken_instance_follow(struct sim *sim)
 {
 	struct sim_service *s = &sim->service;
-	replica_set liars = sim->liars & set_below(sim->replicas_count);
-	if (!sim->config->search || sim->options.instances == 1 || liars == 0 ||
-	    sim->config->protocol.known->rotates)
+	replica_set liars = sim->options.instances > 1 ? sim->liars : 0;
+	liars &= set_below(sim->replicas_count);
+	if (!sim->config->search || !sim->config->protocol.byzantine ||
+	    (liars == 0 && s->impaired == 0) || sim->config->protocol.known->rotates)
 		return;
 	bool split = false;
 	uint64_t sum = lowest_views_sum(sim, &split);
 	if (sim->now_ns <= sim->around.horizon_ns) {
 		s->views_sum = sum;
 		s->split = split;
-	} else if (s->split && sum == s->views_sum && sim->nodes[set_first(liars)].up) {
+	} else if (s->split && sum == s->views_sum &&
+		   ((liars != 0 && sim->nodes[set_first(liars)].up) ||
+		       impaired_replica_fetches(sim))) {
 		s->broken_ns = sim->now_ns - sim->around.horizon_ns;
 	}
 }
@@ -143,11 +174,43 @@ queue_timeouts(const struct sim *sim)
 	       client_slots_interval_max_ns(&sim->plan.protocol) / sim->options.view_timeout_ns;
 }
 
+/* Times the views in which clients wait, by the timer clocks. */
+static void
+longest_view_follow(struct sim *sim)
+{
+	struct sim_service *s = &sim->service;
+	uint64_t now_ns = sim->now_ns + s->leapt_ns;
+	if (!sim->config->search || !sim->config->protocol.byzantine ||
+	    now_ns - s->timed_ns < sim->options.view_timeout_ns)
+		return;
+	s->timed_ns = now_ns;
+	bool idle = !clients_wait(sim);
+	for (uint32_t i = 0; i < sim->options.instances; i++) {
+		uint64_t view = views_span(sim, i).lowest;
+		s->longest_ns = max_u64(s->longest_ns, now_ns - s->views[i].began_ns);
+		if (idle || view != s->views[i].number)
+			s->views[i] = (struct sim_timed_view){view, now_ns};
+	}
+}
+
+/*
+ * A replica whose long frames are lost never gets its state, and passes for a slow one beside a
+ * censor. It may be awaited twice as long as any view of the outage has lasted.
+ */
+static void
+laggard_follow(struct sim *sim)
+{
+	struct sim_service *s = &sim->service;
+	if (s->excused >= LIAR_TIMEOUTS && impaired_replica_fetches(sim))
+		s->laggard_ns = 2 * s->longest_ns;
+}
+
 /* An answer to one client does not excuse the wait of another. */
 static void
 each_client_judge(struct sim *sim)
 {
 	struct sim_service *s = &sim->service;
+	laggard_follow(sim);
 	uint64_t most = timeouts_max(sim) + sim->config->grace + queue_timeouts(sim);
 	s->looked_ns = sim->now_ns;
 	if (s->current_ns < sim->around.horizon_ns || core_catches_up(sim))
@@ -176,6 +239,8 @@ sim_service_follow(struct sim *sim)
 	uint64_t timeout_ns = sim->options.view_timeout_ns;
 	broken_view_follow(sim);
 	broken_instance_follow(sim);
+	if (sim->now_ns <= sim->around.horizon_ns)
+		longest_view_follow(sim);
 	if (sim->now_ns > sim->around.horizon_ns && sim->now_ns - s->looked_ns >= timeout_ns / 4)
 		each_client_judge(sim);
 	if (sim->now_ns <= sim->around.horizon_ns || sim_answers_count(sim) != s->answered ||

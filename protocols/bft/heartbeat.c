@@ -33,7 +33,8 @@ enum {
 void
 heartbeat_init(struct heartbeat *h, const struct member *me, uint8_t type)
 {
-	*h = (struct heartbeat){.me = me, .view = &me->view, .type = type};
+	*h = (struct heartbeat){
+	    .me = me, .view = &me->view, .type = type, .slow_limit = SLOW_SAMPLES};
 	h->alive = h->timely = replica_bit(me->config.self);
 }
 
@@ -90,7 +91,7 @@ disk_sample(struct heartbeat *h, uint64_t latency_ns)
 		return;
 	if (!disk_is_doubtful(h) || faster < h->me->quorum)
 		h->slow_count = 0;
-	else if (h->slow_count < SLOW_SAMPLES)
+	else if (h->slow_count < h->slow_limit)
 		h->slow_count++;
 	else
 		h->slow |= replica_bit(self);

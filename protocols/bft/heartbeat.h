@@ -31,6 +31,7 @@ struct heartbeat {
 	bool fetches;	      /* at the last tick, a state had been on its way for a view timeout */
 	uint64_t settled_ns;  /* the last tick at which none was */
 	uint32_t slow_count;  /* consecutive samples in which the own disk was the slow one */
+	uint32_t slow_limit;  /* so many make it a slow disk; a protocol may lower that */
 	replica_set fetching; /* mask: others whose last heartbeat said that they do */
 	replica_set heard;    /* mask: other replicas that were recently heard */
 	replica_set timely;   /* mask: replicas that were recently heard, and can take part */

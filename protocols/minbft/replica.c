@@ -93,6 +93,8 @@ init(void *self, const struct protocol_config *config)
 	for (uint32_t i = 1; i < MINBFT_STARTS; i++)
 		r->starts[i].from = UINT64_MAX;
 	heartbeat_init(&r->heartbeat, &r->me, MINBFT_HEARTBEAT);
+	/* A primary's disk probe waits behind about twice as many writes as in PBFT. */
+	r->heartbeat.slow_limit /= 2;
 	checkpoints_init(&r->checkpoints, &r->me, r, (struct checkpoints_hooks){.reach = reach_of});
 }
 

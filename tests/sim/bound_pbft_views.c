@@ -187,7 +187,8 @@ refusal_judge(struct sim_node *node, const struct pbft *r)
 		for (replica_set left = sim->core; left != 0; left &= left - 1) {
 			const struct pbft *peer =
 			    node_machine(&sim->nodes[set_first(left)], o.instance);
-			o.open |= peer->lives.of[i].told < life;
+			/* A replica reads no input until its journal's files are ready. */
+			o.open |= peer->tick != 0 && peer->lives.of[i].told < life;
 		}
 	}
 	obligation_judge(node, &o);

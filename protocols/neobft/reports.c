@@ -75,6 +75,7 @@ neobft_reports_add(struct neobft_reports *reports, uint32_t faults, const struct
 	    [NEOBFT_BATCH_COUNT] = ping.batch_count_max,
 	    [NEOBFT_CLIENT_SLOTS] = ping.slots_count,
 	};
+	reports->former_pulses[h->sender] = reports->pulses[h->sender];
 	reports->pulses[h->sender] = ping.pulses;
 	reports->reporters |= replica_bit(h->sender);
 	reports->pausing &= ~replica_bit(h->sender);
@@ -107,7 +108,8 @@ neobft_reports_backlog(const struct neobft_reports *reports, uint32_t quorum)
 {
 	replica_set behind = 0;
 	for (replica_set each = reports->reporters; each != 0; each &= each - 1) {
-		if (reports->backlog_pulses[set_first(each)] >= reports->pulses[set_first(each)])
+		uint64_t pulses = reports->backlog_pulses[set_first(each)];
+		if (pulses != 0 && pulses >= reports->former_pulses[set_first(each)])
 			behind |= each & -each;
 	}
 	uint32_t count = quorum_count(behind);

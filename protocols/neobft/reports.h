@@ -34,7 +34,8 @@ struct neobft_reports {
 	replica_set fresh;   /* those that have reported since the last step of a local clock */
 	int64_t own_offsets_us[NEOBFT_REPORTS_MAX];  /* the sequencer's offset at each report */
 	uint64_t pulses[NEOBFT_REPORTS_MAX];	     /* echoed by each replica's latest report */
-	uint64_t backlog_pulses[NEOBFT_REPORTS_MAX]; /* the same of its latest BACKLOG */
+	uint64_t former_pulses[NEOBFT_REPORTS_MAX];  /* by the one before */
+	uint64_t backlog_pulses[NEOBFT_REPORTS_MAX]; /* by its latest BACKLOG */
 	int64_t executed[NEOBFT_REPORTS_MAX];	     /* the number in that */
 	int64_t values[NEOBFT_REPORTED_COUNT][NEOBFT_REPORTS_MAX];
 	int64_t agreed[NEOBFT_REPORTED_COUNT];
@@ -43,7 +44,7 @@ struct neobft_reports {
 /* Records an authentic PING that echoes a TICK of this life, unless it is a replay. */
 void neobft_reports_add(struct neobft_reports *reports, uint32_t faults, const struct event *event);
 
-/* The same for a BACKLOG. It holds until a later PING comes without one. */
+/* The same for a BACKLOG. It holds until two later PINGs come: the first may overtake its own. */
 void neobft_reports_add_backlog(struct neobft_reports *reports, const struct message_header *h);
 
 /* The lowest number that `quorum` replicas with a backlog have yet to execute; or UINT64_MAX. */

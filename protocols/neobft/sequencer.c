@@ -72,6 +72,7 @@ struct sequencer {
 	replica_set probing;	 /* who wants a number for nothing, mask */
 	replica_set probe_turns; /* the replicas after the one that got the last, mask */
 	uint64_t probe_ns;	 /* when the next of them gets one */
+	uint64_t probe_number;	 /* of the last one */
 	uint64_t probes_paid_ns; /* when that would be at one per timeout */
 	uint64_t repeats_ns;	 /* when repeats_left is renewed */
 	uint32_t repeats_left;	 /* numbers for requests that are not new */
@@ -318,7 +319,8 @@ order(struct sequencer *s, const struct message *m, struct outbox *out)
 static uint64_t
 probe_due_ns(const struct sequencer *s)
 {
-	return s->probing == 0 || s->busy ? UINT64_MAX : s->probe_ns;
+	bool queued = s->probe_number >= s->backlog;
+	return s->probing == 0 || s->busy || queued ? UINT64_MAX : s->probe_ns;
 }
 
 /* The replicas take turns. */
@@ -337,6 +339,7 @@ probe_order(struct sequencer *s, uint64_t now_ns, struct outbox *out)
 	s->probes_given++;
 	ring_reserve(s, 0);
 	keep(s, 0);
+	s->probe_number = s->number;
 	kept_at(s, s->number)->probe =
 	    (struct probe){.replica = replica, .nonce = s->nonces[replica]};
 	send_kept(s, s->number, s->everybody, out);

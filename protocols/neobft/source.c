@@ -27,12 +27,12 @@ wants_pause(const struct neobft *r)
 	return r->overrun && (!r->active || (young && r->stable < min_u64(r->start.seq, r->voted)));
 }
 
+/* A replica that still fetches the starting state reports, too: liars need not. */
 static bool
 has_backlog(const struct neobft *r, uint32_t index)
 {
 	const struct source *s = &r->sources[index];
 	return r->active && index == neobft_source(r) && s->life == r->start.life &&
-	       r->executed >= r->start.seq &&
 	       s->last + r->start.seq > neobft_last(r) + r->start.number;
 }
 
@@ -64,7 +64,7 @@ ping_send(struct neobft *r, uint32_t index, const struct source *echoed, struct 
 	if (has_backlog(r, index) && echoed->life == r->start.life) {
 		struct draft backlog = draft;
 		backlog.type = NEOBFT_BACKLOG;
-		backlog.seq = r->start.number + (r->executed - r->start.seq);
+		backlog.seq = r->start.number + r->executed - min_u64(r->executed, r->start.seq);
 		member_send(&r->me, to, &backlog, out);
 	}
 	member_send(&r->me, to, &draft, out);

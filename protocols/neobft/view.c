@@ -578,7 +578,9 @@ is_expired(struct neobft *r)
 		if (s->life != r->start.life && s->answered_ns > r->change_ns)
 			return true;
 	}
-	if (r->futile || starved)
+	/* The next view would begin with another state, which a laggard would have to fetch anew.
+	 */
+	if (r->futile || (starved && !awaits_laggard(r)))
 		return age_ns > churn_timeout_ns(&r->churn, &r->me);
 	uint64_t wait_ns = patience_ns(r);
 	/* A log that only other replicas can supply may grow at a liar's pace. */

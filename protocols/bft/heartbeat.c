@@ -334,7 +334,7 @@ heartbeat_laggards(const struct heartbeat *h)
 	replica_set laggards = 0;
 	if (h->passes < HEARTBEAT_CENSORED_PASSES)
 		return 0;
-	for (replica_set left = h->fetching; left != 0; left &= left - 1) {
+	for (replica_set left = h->fetching | h->fetched; left != 0; left &= left - 1) {
 		if (h->me->now_ns - h->heard_ns[set_first(left)] < longest_ns)
 			laggards |= left & -left;
 	}
@@ -470,7 +470,9 @@ censorship_review(struct heartbeat *h)
 		h->ticked_view = *h->view;
 		h->began_ns = h->me->now_ns;
 		h->censored_ns = 0;
+		h->fetched = 0;
 	}
+	h->fetched |= h->fetching;
 	if (h->censored_ns == 0 && (h->fetches || heartbeat_laggards(h) != 0))
 		h->censored_ns = heartbeat_censored_ns(h, h->began_ns);
 }

@@ -33,6 +33,7 @@ struct heartbeat {
 	uint32_t slow_count;  /* consecutive samples in which the own disk was the slow one */
 	uint32_t slow_limit;  /* so many make it a slow disk; a protocol may lower that */
 	replica_set fetching; /* mask: others whose last heartbeat said that they do */
+	replica_set fetched;  /* mask: those that have said so in this view */
 	replica_set heard;    /* mask: other replicas that were recently heard */
 	replica_set timely;   /* mask: replicas that were recently heard, and can take part */
 	replica_set trusted;  /* mask: the same for the lenient detector */
@@ -144,8 +145,9 @@ heartbeat_on_batch(struct heartbeat *h, bool first, uint64_t waited_ns)
 }
 
 /*
- * While a request is censored: the replicas that fetch a state, and have been heard within the
- * longest timeout. They may seem deaf or dead, since heartbeats queue behind the state's blocks.
+ * While a request is censored: the replicas that have fetched a state in this view, and were heard
+ * within the longest timeout. They may seem deaf or dead, even after the transfer, since heartbeats
+ * queue behind the state's blocks.
  */
 replica_set heartbeat_laggards(const struct heartbeat *h);
 

@@ -10,9 +10,10 @@ enum {
 	STALE_US = 250000, /* a local step or a round trip this long makes a reading doubtful */
 	DRIFT_US = 50000,  /* a local step this long calls for a new probe */
 	PROBE_NS = 1000000000,
-	KEEP_PROBES = 8, /* periods for which a precise reading is preferred to a slow one */
-	OLD_PROBES = 16, /* periods after which a reading is forgotten */
-	SLEW_US = 200,	 /* how far the monotonic clock may drift per period */
+	FRESH_PROBES = 4, /* periods for which a reading shows that its replica answers */
+	KEEP_PROBES = 8,  /* periods for which a precise reading is preferred to a slow one */
+	OLD_PROBES = 16,  /* periods after which a reading is forgotten */
+	SLEW_US = 200,	  /* how far the monotonic clock may drift per period */
 	RETRIES_PER_TIMEOUT = 16,
 	TIES_PER_TIMEOUT = 4,
 };
@@ -161,6 +162,17 @@ clocks_update(struct clocks *c, const struct event *event, struct outbox *out)
 		c->probe_ns = retry_ns;
 }
 
+bool
+clocks_are_scarce(const struct clocks *c)
+{
+	uint32_t count = own_clock_votes(c);
+	for (replica_set each = c->known; each != 0; each &= each - 1) {
+		uint64_t age_ns = c->now_ns - c->readings[set_first(each)].sent_ns;
+		count += age_ns < (uint64_t)FRESH_PROBES * PROBE_NS;
+	}
+	return count <= c->config->replicas_count / 2u;
+}
+
 void
 clocks_resume(struct clocks *c)
 {
@@ -182,10 +194,9 @@ clocks_probed(struct clocks *c)
 }
 
 void
-clocks_take(struct clocks *c, const struct event *event, const struct clocks_answer *answer,
-    struct outbox *out)
+clocks_take(struct clocks *c, const struct event *event, uint32_t replica,
+    const struct clocks_answer *answer, struct outbox *out)
 {
-	uint32_t replica = event->message->header->sender;
 	check(replica < c->config->replicas_count);
 	struct clocks_reading *r = &c->readings[replica];
 	if (answer->nonce != c->config->nonce || answer->sent_ns > event->now_ns ||

@@ -62,14 +62,17 @@ clocks_own_is_right(const struct clocks *c)
 	return c->settled && c->correction_us == 0;
 }
 
+/* Have too few replicas answered lately? Then the readings are about to run out, or have. */
+bool clocks_are_scarce(const struct clocks *c);
+
 /* After a time without answers, in which the replicas' clocks may have stepped unseen. */
 void clocks_resume(struct clocks *c);
 
 /* The owner is sending a probe to all replicas. */
 void clocks_probed(struct clocks *c);
 
-/* Takes the answer in event->message, whose sender is a replica. */
-void clocks_take(struct clocks *c, const struct event *event, const struct clocks_answer *answer,
-    struct outbox *out);
+/* Takes a replica's answer, which has come with this event. */
+void clocks_take(struct clocks *c, const struct event *event, uint32_t replica,
+    const struct clocks_answer *answer, struct outbox *out);
 
 #endif

@@ -41,6 +41,7 @@ struct sequencer {
 	uint64_t batches;   /* of more than one */
 	uint64_t clients_apart;
 	uint64_t batch_count_max; /* that all take */
+	bool timed;		  /* some request has asked for the time */
 	bool dropped;		  /* a request, because the time was unknown */
 	struct clocks clocks;
 	struct waiting waiting;
@@ -81,6 +82,8 @@ screen(const void *self, const struct message *m, struct claims *claims)
 	const struct sequencer *s = self;
 	const struct message_header *h = m->header;
 	(void)claims;
+	if (h->type == MESSAGE_TICK && h->seq > s->config.replicas_count)
+		return VERDICT_DROP;
 	if (h->type == MESSAGE_SESSION || h->type == MESSAGE_TICK)
 		return h->sender < s->config.replicas_count ? VERDICT_STEP : VERDICT_DROP;
 	if (h->type == MESSAGE_ORDERED) {
@@ -120,6 +123,8 @@ stamped(struct sequencer *s, uint8_t type, uint32_t body_size, struct outbox *ou
 	if (s->clocks.probe_ns <= s->clocks.now_ns) {
 		stamp.probe_ns = s->clocks.now_ns;
 		stamp.nonce = s->config.nonce;
+		/* A tie must be broken before a request asks for the time. */
+		stamp.scarce = s->clocks.tie_ns != 0 || (s->timed && clocks_are_scarce(&s->clocks));
 		clocks_probed(&s->clocks);
 	}
 	stamp.dropped = s->dropped && s->clocks.settled;
@@ -245,6 +250,7 @@ on_session(struct sequencer *s, const struct event *event, struct outbox *out)
 static bool
 time_read(struct sequencer *s, const struct event *event, struct outbox *out)
 {
+	s->timed = true;
 	if (s->clocks.settled) {
 		s->wall_us = event->wall_us + s->clocks.correction_us;
 		return true;
@@ -298,6 +304,16 @@ on_batch(struct sequencer *s, const struct event *event, struct outbox *out)
 }
 
 static void
+on_clock(struct sequencer *s, const struct event *event, struct outbox *out)
+{
+	const struct message_header *h = event->message->header;
+	struct clocks_answer answer;
+	memcpy(&answer, h->digest, sizeof(answer));
+	clocks_take(
+	    &s->clocks, event, h->seq != 0 ? (uint32_t)h->seq - 1 : h->sender, &answer, out);
+}
+
+static void
 step(void *self, const struct event *event, struct outbox *out)
 {
 	struct sequencer *s = self;
@@ -307,9 +323,7 @@ step(void *self, const struct event *event, struct outbox *out)
 	switch (event->type) {
 	case EVENT_MESSAGE:
 		if (event->message->header->type == MESSAGE_TICK) {
-			struct clocks_answer answer;
-			memcpy(&answer, event->message->header->digest, sizeof(answer));
-			clocks_take(&s->clocks, event, &answer, out);
+			on_clock(s, event, out);
 			return;
 		}
 		/* Diverted requests get no number unless the leader is heard. */

@@ -8,7 +8,8 @@
  *       REQUEST ->     ORDERED ->       (session, number), and the request as a batch
  *                      TICK ->          "that was all so far", while nobody asks
  *                   <- SESSION          the leader of a view wants its requests numbered
- *                   <- TICK             a replica's clock, where a stamp has probed it (clocks.h)
+ *                   <- TICK             a replica's clock, where a stamp has probed it (clocks.h);
+ *                                       seq: 0, or 1 + the replica whose answer the leader relays
  *
  * A session is a view, and begins with number 1. Each stamp names the sequencer's life, too: one
  * that was restarted begins the same session anew, and replicas go by the life that their leader
@@ -36,7 +37,8 @@ struct sequencer_stamp {
 	uint64_t probe_ns; /* not 0: replicas answer with their clocks; see struct clocks_answer */
 	uint64_t nonce;
 	uint32_t deaf;	  /* 1: for some ticks no SESSION has come, and nothing to number */
-	uint32_t dropped; /* 1: requests were dropped while the time was unknown; now it is known */
+	uint16_t dropped; /* 1: requests were dropped while the time was unknown; now it is known */
+	uint16_t scarce;  /* 1: too few answer, so the leader is to relay the probe and answers */
 };
 static_assert(sizeof(struct sequencer_stamp) == 32, "takes the digest's place");
 

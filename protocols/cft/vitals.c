@@ -303,7 +303,7 @@ vitals_take(
 		if (probe.fit != 0)
 			peer->fit_ns = event->now_ns;
 		if (v->timed)
-			clocks_take(&v->clocks, event, &probe.clock, out);
+			clocks_take(&v->clocks, event, m->header->sender, &probe.clock, out);
 		return 0;
 	case VITALS_DISK:
 		if (m->own && ours)

@@ -30,11 +30,12 @@ probe_answer(struct vr *r, const struct event *event, struct outbox *out)
 	if (stamp->probe_ns == 0)
 		return;
 	const struct clocks_answer answer = {stamp->nonce, stamp->probe_ns, event->wall_us};
-	uint8_t digest32[32] = {0};
-	memcpy(digest32, &answer, sizeof(answer));
-	vr_say(r, replica_bit(h->sender),
-	    &(struct word){.type = MESSAGE_TICK, .digest32 = digest32}, out);
-	out->sends[out->sends_count - 1].flags |= SEND_FREE;
+	vr_probe_tell_clock(r, replica_bit(h->sender), 0, &answer, out);
+	if (stamp->scarce == 0 || !vr_leads(r))
+		return;
+	r->relayed_nonce = stamp->nonce;
+	vitals_send(&r->vitals, member_others(&r->me),
+	    (struct vitals_probe){.clock = answer, .kind = VITALS_ASK}, out);
 }
 
 /* The session of a view that this replica has led, and has left without one. */
@@ -116,8 +117,10 @@ sequencers_asked(const struct vr *r)
 	const struct sequenced *s = sequenced_of(r);
 	replica_set all = sequencers_all(&r->me.config);
 	bool early = s->asked_ns == 0 || r->me.now_ns - s->asked_ns < r->me.config.view_timeout_ns;
-	if (s->tried != 0 && early)
-		return all & ~s->tried;
+	/* Another leader may have failed with the only sequencer that works for this one. */
+	replica_set tried = s->tried_leading != 0 ? s->tried_leading : s->tried;
+	if (tried != 0 && early)
+		return all & ~tried;
 	return s->asked_ns != 0 ? all : sequenced_sequencer(r);
 }
 
@@ -153,18 +156,26 @@ sequenced_session_ns(const struct vr *r)
 	       timeouts * r->me.config.view_timeout_ns;
 }
 
+/* Adds this view's sequencer. A dead one is never tried, so a repeat also begins a new round. */
+static replica_set
+tried_add(const struct vr *r, replica_set tried)
+{
+	replica_set used = sequenced_sequencer(r);
+	tried = (tried & used) != 0 ? used : tried | used;
+	return tried == sequencers_all(&r->me.config) ? 0 : tried;
+}
+
 /* The next sequencer is asked first, for the last one may be why the view has failed. */
 void
 sequenced_on_leave(struct vr *r)
 {
 	struct sequenced *s = sequenced_of(r);
-	/* A dead one is never tried, so one that fails again also begins a new round. */
-	if (s->life != 0 && (s->tried & sequenced_sequencer(r)) != 0)
-		s->tried = 0;
 	if (s->life != 0)
-		s->tried |= sequenced_sequencer(r);
-	if (r->backoff.doublings == 0 || s->tried == sequencers_all(&r->me.config))
-		s->tried = 0;
+		s->tried = tried_add(r, s->tried);
+	if (s->life != 0 && s->asked_ns != 0)
+		s->tried_leading = tried_add(r, s->tried_leading);
+	if (r->backoff.doublings == 0)
+		s->tried = s->tried_leading = 0;
 	s->overflowed = s->overflowed && r->backoff.doublings > 0;
 	s->life = 0;
 	s->asked_ns = 0;

@@ -54,7 +54,10 @@ vr_probe_alive_ns(const struct vr *r)
 	uint64_t mute_ns = vr_leads(r) ? 0 : vitals_mute_ns(&r->vitals, vr_primary(r));
 	if (!vr_leads(r))
 		at_ns = alive_ns(r, r->vitals.peers[vr_primary(r)].fit_ns) + mute_ns;
-	if (r->hooks.sequencer_ns == NULL || !r->active)
+	/* A follower that has long heard no sequencer at last goes by the leader's word for it. */
+	bool defers = !vr_leads(r) && r->backoff.doublings == BACKOFF_DOUBLINGS_MAX &&
+		      r->me.now_ns - r->stamp_ns > backoff_timeout_ns(&r->backoff, &r->me);
+	if (r->hooks.sequencer_ns == NULL || !r->active || defers)
 		return at_ns;
 	uint64_t heard_ns = r->hooks.sequencer_ns(r);
 	uint64_t timeouts = leniency_applies(&r->leniency) ? LENIENCY_TIMEOUTS : 0;
@@ -114,6 +117,25 @@ vr_repeats_pile_up(const struct vr *r)
 /* ---- events ------------------------------------------------------------------------- */
 
 void
+vr_probe_tell_clock(const struct vr *r, replica_set sequencer, uint64_t relayed,
+    const struct clocks_answer *answer, struct outbox *out)
+{
+	uint8_t digest32[32] = {0};
+	memcpy(digest32, answer, sizeof(*answer));
+	vr_say(r, sequencer,
+	    &(struct word){.type = MESSAGE_TICK, .seq = relayed, .digest32 = digest32}, out);
+	out->sends[out->sends_count - 1].flags |= SEND_FREE;
+}
+
+static void
+answer_relay(
+    const struct vr *r, uint16_t peer, const struct clocks_answer *answer, struct outbox *out)
+{
+	if (r->relayed_nonce != 0 && answer->nonce == r->relayed_nonce)
+		vr_probe_tell_clock(r, r->hooks.sequencer(r), 1U + peer, answer, out);
+}
+
+void
 vr_probe_on_message(struct vr *r, const struct event *event, struct outbox *out)
 {
 	const struct message *m = event->message;
@@ -150,8 +172,10 @@ vr_probe_on_message(struct vr *r, const struct event *event, struct outbox *out)
 		vr_lives_on_renewed(r, m->header->sender, &probe);
 		break;
 	default:
-		if (probe.kind == VITALS_ANSWER)
+		if (probe.kind == VITALS_ANSWER) {
 			mistake_note(r, m->header->sender, &probe);
+			answer_relay(r, m->header->sender, &probe.clock, out);
+		}
 		if (vitals_take(&r->vitals, event, role, out) == 0)
 			break;
 		outbox_note(out,

@@ -18,6 +18,9 @@ enum probe_kind {
 };
 
 void vr_probe_on_message(struct vr *r, const struct event *event, struct outbox *out);
+/* Answers a sequencer's probe. `relayed`: 0 for the own clock, or 1 + the replica that has it. */
+void vr_probe_tell_clock(const struct vr *r, replica_set sequencer, uint64_t relayed,
+    const struct clocks_answer *answer, struct outbox *out);
 /* Another replica has asked for a view, or to recover: it is not being served. */
 void vr_probe_on_complaint(struct vr *r);
 void vr_probe_tick(struct vr *r, struct outbox *out);

@@ -122,11 +122,8 @@ static void
 deliver(struct packet packet)
 {
 	if (packet.answer.wall_us != 0) {
-		struct message_header header = {.sender = packet.replica};
-		const struct message message = {.header = &header};
 		struct event event = event_now();
-		event.message = &message;
-		clocks_take(&w.clocks, &event, &packet.answer, &out);
+		clocks_take(&w.clocks, &event, packet.replica, &packet.answer, &out);
 		update();
 	} else if (!w.hosts[packet.replica].dead && !w.retired) {
 		packet.answer.wall_us = wall_us(packet.replica);

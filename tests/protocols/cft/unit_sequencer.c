@@ -344,6 +344,64 @@ a_batch_has_a_time(void)
 }
 
 static void
+timed_request_arrive(uint64_t now_ns)
+{
+	struct message_header *h = incoming(replica, MESSAGE_REQUEST, PROOF_MAC, 8);
+	h->sender = 2;
+	h->seq = 1;
+	h->view = REQUEST_TIMED;
+	arrive(replica, now_ns);
+}
+
+/* From the leader, replica 1. */
+static void
+clock_arrive(uint64_t relayed, uint64_t now_ns)
+{
+	struct message_header *h = incoming(replica, MESSAGE_TICK, PROOF_NONE, 0);
+	h->sender = 1;
+	h->seq = relayed;
+	memcpy(h->digest, &(struct clocks_answer){.sent_ns = now_ns}, sizeof(struct clocks_answer));
+	arrive(replica, now_ns);
+}
+
+static void
+the_leader_relays_clocks(void)
+{
+	together(1);
+	const uint64_t now_ns = 100000000;
+	clock_arrive(0, 1000);
+	timed_request_arrive(now_ns);
+	CU_ASSERT_EQUAL(sent()->type, MESSAGE_TICK);
+	CU_ASSERT_EQUAL(((const struct sequencer_stamp *)(const void *)sent()->digest)->scarce, 1);
+	/* Its own clock counts once, however it comes. */
+	clock_arrive(1 + 1, now_ns);
+	timed_request_arrive(now_ns);
+	expect_nothing(replica);
+	clock_arrive(1 + 2, now_ns);
+	timed_request_arrive(now_ns);
+	CU_ASSERT_EQUAL(sent()->type, MESSAGE_ORDERED);
+	struct message_header *h = incoming(replica, MESSAGE_TICK, PROOF_NONE, 0);
+	h->seq = 1 + REPLICAS;
+	CU_ASSERT_EQUAL(arrive(replica, now_ns), VERDICT_DROP);
+	rig_close(replica);
+}
+
+/* No request has to ask for the time: by then the wrong clock would have won. */
+static void
+a_tie_asks_for_more_clocks(void)
+{
+	together(1);
+	clock_arrive(0, 1000);
+	struct message_header *h = incoming(replica, MESSAGE_TICK, PROOF_NONE, 0);
+	const struct clocks_answer wrong = {.sent_ns = 1000, .wall_us = 7200000000};
+	memcpy(h->digest, &wrong, sizeof(wrong));
+	arrive(replica, 1000);
+	rig_step(replica, &(struct event){.type = EVENT_TIMEOUT, .now_ns = 100000000});
+	CU_ASSERT_EQUAL(((const struct sequencer_stamp *)(const void *)sent()->digest)->scarce, 1);
+	rig_close(replica);
+}
+
+static void
 set_apart(uint16_t client)
 {
 	struct message_header *h = incoming(replica, MESSAGE_SESSION, PROOF_NONE, 0);
@@ -445,6 +503,8 @@ static const struct unit_story stories[] = {
     {"a burst gets one number", a_burst_gets_one_number},
     {"a frame is enough", a_frame_is_enough},
     {"a batch has a time", a_batch_has_a_time},
+    {"the leader relays clocks", the_leader_relays_clocks},
+    {"a tie asks for more clocks", a_tie_asks_for_more_clocks},
     {"some are alone", some_are_alone},
     {"replies match by slot", replies_match_by_slot},
 };

@@ -62,6 +62,23 @@ sequencers_hinder(struct drawer *d, replica_set replicas)
 		link_add(d, FAULT_BURSTS, replicas, d->sequencers, period_ns);
 }
 
+/* Only some leaders can work with a sequencer, and they must speak for the other replicas. */
+static void
+sequencers_cut(struct drawer *d, replica_set candidates, bool only_one)
+{
+	if (candidates == 0)
+		return;
+	replica_set replicas = only_one ? one_of(d, candidates) : some_of(d, candidates);
+	replica_set sequencers = d->sequencers;
+	/* Or these are left with one that loses long frames. */
+	if (set_count(sequencers) > 1 && chance(d, 50)) {
+		replica_set degraded = one_of(d, sequencers);
+		link_add(d, FAULT_BLACK_HOLE, degraded, d->all, 2 * sizeof(struct message_header));
+		sequencers &= ~degraded;
+	}
+	link_add(d, chance(d, 50) ? FAULT_ONE_WAY : FAULT_PARTITION, replicas, sequencers, 0);
+}
+
 /*
  * Replicas are heard in turn, so words that expire may never add up to a quorum. Liars have prompt
  * links, and may fill the gaps with replays.
@@ -239,6 +256,14 @@ desertion_add(struct drawer *d, replica_set laggard)
 	const struct protocol_traits *known = d->sim->config->protocol.known;
 	struct fault f = {.kind = FAULT_SILENT, .from = d->liars, .to = d->clients, .amount = 1000};
 	lasting_add(d, f);
+	/* Or these come late, so that the laggard never seems needed for long. */
+	if (chance(d, 25)) {
+		f.to = d->sequencers;
+		if (f.to != 0)
+			lasting_add(d, f);
+		f.kind = FAULT_LATE;
+		f.amount = PICK(&d->random, 10, 30) * d->timeout_ns;
+	}
 	f.to = d->replicas;
 	for (f.type = MESSAGE_PROTOCOL; f.type < known->types_end; f.type++) {
 		if ((sim_type_mask(f.type) & known->stages[1]) != 0 && chance(d, 60))
@@ -283,6 +308,8 @@ search_fairness_ending(struct drawer *d, bool liars_go_on)
 	    d, FAULT_SLOW, d->all, d->all, d->timeout_ns / PICK(&d->random, 3, 8, 16, 32, 128));
 	add(d, (struct fault){.kind = FAULT_FULL_LOAD, .amount = 1});
 	step_now(d, STEPS_COUNT);
+	if (!alone && d->sequencers != 0 && !d->model->byzantine && chance(d, 25))
+		sequencers_cut(d, d->replicas & ~replica, degrades);
 	if (degrades) {
 		survivors_hinder(d, client);
 		return;

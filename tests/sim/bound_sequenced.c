@@ -74,6 +74,7 @@ void
 state_numbered(struct sim_node *node, uint16_t instance, bool opened)
 {
 	const struct vr *r = node_machine(node, instance);
+	state_sequenced(node, instance, opened);
 	uint32_t size = 0;
 	if (!node->sim->config->search || opened || !r->active || !vr_leads(r) || r->apply.moving ||
 	    r->stranded)
@@ -109,9 +110,19 @@ bound_speculative(struct oracle *o, uint16_t node, const struct message *m)
 }
 
 void
+state_sequenced(struct sim_node *node, uint16_t instance, bool opened)
+{
+	const struct vr *r = node_machine(node, instance);
+	if (!opened && r->active && leniency_applies(&r->leniency) &&
+	    r->me.now_ns - sequenced_sequencer_ns(r) > 2 * r->me.config.view_timeout_ns)
+		state_lenient_wait(node);
+}
+
+void
 state_speculative(struct sim_node *node, uint16_t instance, bool opened)
 {
 	const struct vr *r = node_machine(node, instance);
+	state_sequenced(node, instance, opened);
 	if (!node->sim->config->search || !opened || !r->active || vr_leads(r) ||
 	    node->damaged_ever)
 		return;

@@ -248,16 +248,12 @@ oracle_sent(struct oracle *o, uint16_t node, const struct message_header *header
 		hooks->bound(o, node, &m);
 }
 
-/*
- * Only this replica's lenient failure detector trusts these. If one is dead, that takes longer than
- * the two timeouts that the service bound assumes.
- */
-static void
-leniency_excuse(struct sim_node *node, replica_set trusted)
+void
+state_lenient_wait(struct sim_node *node)
 {
 	struct sim *sim = node->sim;
 	if (sim->config->search && sim->now_ns > sim->around.horizon_ns &&
-	    set_has(sim->core, node->index) && (trusted & ~sim->core) != 0)
+	    set_has(sim->core, node->index))
 		sim->service.excused = max_u64(sim->service.excused, LENIENCY_TIMEOUTS - 2);
 }
 
@@ -282,5 +278,6 @@ state_dead_writer(struct sim_node *node, const struct heartbeat *h, uint64_t vie
 		*abandoned = max_u64(*abandoned, left);
 	else if (view == *abandoned && left < view)
 		state_awaited_writers(node, h->late);
-	leniency_excuse(node, h->alive & ~h->timely);
+	if ((h->alive & ~h->timely & ~sim->core) != 0)
+		state_lenient_wait(node);
 }

@@ -142,6 +142,13 @@ void state_dead_writer(
     struct sim_node *node, const struct heartbeat *h, uint64_t view, uint64_t left);
 /* The same for any of these that is dead, in whatever view. */
 void state_awaited_writers(struct sim_node *node, replica_set awaited);
+/*
+ * Only this replica's lenient failure detector trusts a node that has failed. That takes longer
+ * than the two timeouts that the service bound assumes.
+ */
+void state_lenient_wait(struct sim_node *node);
+/* The same for a silent sequencer of a crash-tolerant mode. */
+void state_sequenced(struct sim_node *node, uint16_t instance, bool opened);
 
 /* No vote is two checkpoints ahead of what may be stable, and a restart makes none stable. */
 struct checkpoints;

@@ -113,7 +113,9 @@ fetch_serve(struct fetcher *f, uint16_t peer, uint32_t size, bool is_new)
 {
 	check(peer < f->me->config.replicas_count);
 	struct fetch_budget *b = &f->peers[peer].budgets[is_new];
-	if (!fetch_budget_take(b, f->me, f->answers_max) ||
+	/* Answers to replays would fill the peer's reassembly buffers ahead of those it needs. */
+	bool replayed = !is_new && f->peers[peer].window.numbers.highest != 0;
+	if (!fetch_budget_take(b, f->me, replayed ? 1 : f->answers_max) ||
 	    b->size >= max_u64(FETCH_SIZE_MIN, period_ns(f->me) / SERVE_BYTE_NS))
 		return false;
 	b->size += size;

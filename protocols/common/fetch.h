@@ -62,7 +62,10 @@ struct fetcher {
 	struct fetch_peer peers[BFT_REPLICAS_MAX];
 };
 
-/* `me` stays with *f. Each of a peer's budgets has `answers_max` messages per period. */
+/*
+ * `me` stays with *f. A peer gets `answers_max` messages per period. Once it is known to number its
+ * requests, those that are not new get only one more.
+ */
 void fetch_init(struct fetcher *f, const struct member *me, uint32_t answers_max);
 
 /*

@@ -472,7 +472,8 @@ censorship_review(struct heartbeat *h)
 		h->censored_ns = 0;
 		h->fetched = 0;
 	}
-	h->fetched |= h->fetching;
+	/* One that recovers needs a later view, whatever state it has. */
+	h->fetched = (h->fetched | h->fetching) & ~h->recovering;
 	if (h->censored_ns == 0 && (h->fetches || heartbeat_laggards(h) != 0))
 		h->censored_ns = heartbeat_censored_ns(h, h->began_ns);
 }

@@ -33,7 +33,7 @@ struct heartbeat {
 	uint32_t slow_count;  /* consecutive samples in which the own disk was the slow one */
 	uint32_t slow_limit;  /* so many make it a slow disk; a protocol may lower that */
 	replica_set fetching; /* mask: others whose last heartbeat said that they do */
-	replica_set fetched;  /* mask: those that have said so in this view */
+	replica_set fetched;  /* mask: those that have said so in this view, unless they recover */
 	replica_set heard;    /* mask: other replicas that were recently heard */
 	replica_set timely;   /* mask: replicas that were recently heard, and can take part */
 	replica_set trusted;  /* mask: the same for the lenient detector */

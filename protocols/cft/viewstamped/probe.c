@@ -46,6 +46,17 @@ alive_ns(const struct vr *r, uint64_t heard_ns)
 	return trusted_ns(r, max_u64(heard_ns, r->woken_ns));
 }
 
+/*
+ * A follower that has long heard no sequencer could not lead. As a last resort it takes the
+ * leader's word for the sequencer, and puts up with a leader whose disk is slow.
+ */
+static bool
+depends_on_leader(const struct vr *r)
+{
+	return !vr_leads(r) && r->backoff.doublings == BACKOFF_DOUBLINGS_MAX &&
+	       r->me.now_ns - r->stamp_ns > backoff_timeout_ns(&r->backoff, &r->me);
+}
+
 uint64_t
 vr_probe_alive_ns(const struct vr *r)
 {
@@ -54,10 +65,10 @@ vr_probe_alive_ns(const struct vr *r)
 	uint64_t mute_ns = vr_leads(r) ? 0 : vitals_mute_ns(&r->vitals, vr_primary(r));
 	if (!vr_leads(r))
 		at_ns = alive_ns(r, r->vitals.peers[vr_primary(r)].fit_ns) + mute_ns;
-	/* A follower that has long heard no sequencer at last goes by the leader's word for it. */
-	bool defers = !vr_leads(r) && r->backoff.doublings == BACKOFF_DOUBLINGS_MAX &&
-		      r->me.now_ns - r->stamp_ns > backoff_timeout_ns(&r->backoff, &r->me);
-	if (r->hooks.sequencer_ns == NULL || !r->active || defers)
+	if (r->hooks.sequencer_ns != NULL && depends_on_leader(r))
+		return max_u64(at_ns, r->vitals.peers[vr_primary(r)].fit_ns +
+					  LENIENCY_TIMEOUTS * r->me.config.view_timeout_ns);
+	if (r->hooks.sequencer_ns == NULL || !r->active)
 		return at_ns;
 	uint64_t heard_ns = r->hooks.sequencer_ns(r);
 	uint64_t timeouts = leniency_applies(&r->leniency) ? LENIENCY_TIMEOUTS : 0;

@@ -223,6 +223,9 @@ sources_overdue(const struct vr *r)
 		bool failed = r->wanted > r->me.view;
 		for (uint32_t i = 0; i < r->me.config.replicas_count; i++)
 			failed |= i != vr_primary(r) && r->peers[i].wanted > r->me.view;
+		/* It may give up itself, just before its backups' doubled timeouts end. */
+		failed |= slots_wait(r) &&
+			  r->me.now_ns - r->progress_ns > 2 * r->me.config.view_timeout_ns;
 		return failed ? replica_bit(vr_primary(r)) : 0;
 	}
 	if (!r->take.active || r->take.next > r->take.end ||

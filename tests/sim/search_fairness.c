@@ -272,13 +272,21 @@ desertion_add(struct drawer *d, replica_set laggard)
 	link_add(d, FAULT_ONE_WAY, laggard, d->liars, 0);
 }
 
+/* Replicas that are gone may have used up f. Then the liars are needed, and so are their links. */
+static bool
+liars_can_lie(const struct drawer *d)
+{
+	const struct fault lie = {.kind = FAULT_SILENT, .from = d->liars & d->replicas};
+	return d->liars != 0 && !steps_exceed(d->sim, &lie);
+}
+
 void
 search_fairness_ending(struct drawer *d, bool liars_go_on)
 {
 	replica_set replica = one_of(d, d->replicas & ~d->liars);
 	replica_set client = one_of(d, d->clients);
 	replica_set dead = liars_go_on ? 0 : d->liars | twins_of(d);
-	bool lies = liars_go_on && d->liars != 0;
+	bool lies = liars_go_on && liars_can_lie(d);
 	/* No view change can do without the laggard, so its transfer may shield a censor. */
 	bool shields = lies && chance(d, 30);
 	bool alone = !shields && chance(d, 35);

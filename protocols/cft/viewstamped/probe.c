@@ -65,9 +65,11 @@ vr_probe_alive_ns(const struct vr *r)
 	uint64_t mute_ns = vr_leads(r) ? 0 : vitals_mute_ns(&r->vitals, vr_primary(r));
 	if (!vr_leads(r))
 		at_ns = alive_ns(r, r->vitals.peers[vr_primary(r)].fit_ns) + mute_ns;
-	if (r->hooks.sequencer_ns != NULL && depends_on_leader(r))
-		return max_u64(at_ns, r->vitals.peers[vr_primary(r)].fit_ns +
-					  LENIENCY_TIMEOUTS * r->me.config.view_timeout_ns);
+	if (r->hooks.sequencer_ns != NULL && depends_on_leader(r)) {
+		const struct vitals_peer *leader = &r->vitals.peers[vr_primary(r)];
+		uint64_t write_ns = min_u64(leader->disk_ns, r->me.config.view_timeout_ns);
+		return max_u64(at_ns, leader->fit_ns + LENIENCY_TIMEOUTS * write_ns);
+	}
 	if (r->hooks.sequencer_ns == NULL || !r->active)
 		return at_ns;
 	uint64_t heard_ns = r->hooks.sequencer_ns(r);

@@ -459,11 +459,10 @@ heartbeat_censored_ns(const struct heartbeat *h, uint64_t began_ns)
 static void
 censorship_review(struct heartbeat *h)
 {
+	uint64_t longest_ns = h->me->config.view_timeout_ns << BACKOFF_DOUBLINGS_MAX;
 	if (*h->view != h->ticked_view) {
 		/* A view that has outlasted its timeout has had no quorum. */
-		uint64_t allowed_ns =
-		    max_u64(h->me->config.view_timeout_ns << BACKOFF_DOUBLINGS_MAX,
-			heartbeat_censored_ns(h, h->began_ns));
+		uint64_t allowed_ns = max_u64(longest_ns, heartbeat_censored_ns(h, h->began_ns));
 		if (h->passes > 0)
 			h->waited_ns =
 			    max_u64(h->waited_ns, min_u64(h->me->now_ns - h->began_ns, allowed_ns));
@@ -474,8 +473,11 @@ censorship_review(struct heartbeat *h)
 	}
 	/* One that recovers needs a later view, whatever state it has. */
 	h->fetched = (h->fetched | h->fetching) & ~h->recovering;
-	if (h->censored_ns == 0 && (h->fetches || heartbeat_laggards(h) != 0))
-		h->censored_ns = heartbeat_censored_ns(h, h->began_ns);
+	/* Once all have caught up, the longest timeout suffices again. */
+	uint64_t needed_ns = h->me->now_ns - h->began_ns + longest_ns;
+	replica_set lagging = heartbeat_laggards(h) & (h->fetching | ~h->alive);
+	if (h->fetches || lagging != 0)
+		h->censored_ns = min_u64(heartbeat_censored_ns(h, h->began_ns), needed_ns);
 }
 
 void

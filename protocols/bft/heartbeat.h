@@ -69,8 +69,7 @@ struct heartbeat {
 	uint64_t ticked_view; /* the view at the last tick */
 	uint64_t began_ns;    /* the first tick in that view */
 	uint64_t waited_ns;   /* the longest view since the first pass */
-	uint64_t
-	    censored_ns; /* its heartbeat_censored_ns(), once some replica fetches a state in it */
+	uint64_t censored_ns; /* how long this view may last for the state transfers in it; or 0 */
 };
 
 /* The handler cell of a heartbeat (common/dispatch.h), for a replica in `view`. */

@@ -118,8 +118,8 @@ fastpaxos_accept(struct vr *r, struct outbox *out)
 	}
 	if (end < target)
 		entries_fetch(r, end + 1, out);
-	else if (f->asked > end)
-		fastpaxos_abstain(r, f->asked, out);
+	else if (max_u64(f->asked, f->missed) > end)
+		fastpaxos_abstain(r, max_u64(f->asked, f->missed), out);
 	vr_order_acknowledge(r, out);
 	vr_order_decide(r, r->decided, out);
 }
@@ -158,6 +158,7 @@ fastpaxos_follower_tick(struct vr *r, struct outbox *out)
 	struct fastpaxos *f = fastpaxos_of(r);
 	(void)out;
 	f->accepts |= f->specpaxos.target > r->exact;
+	f->accepts |= f->missed > r->log.last && fastpaxos_fits(r, r->log.last + 1);
 	if (r->me.now_ns - r->progress_ns >= r->tick_ns)
 		f->voted = min_u64(f->voted, f->specpaxos.target);
 }

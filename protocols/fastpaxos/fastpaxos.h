@@ -57,6 +57,7 @@ struct fastpaxos {
 
 	/* A follower. */
 	uint64_t proven; /* up to here own entries are the leader's, unless another one is staged */
+	uint64_t missed; /* the last slot whose request came while there was no room for it */
 	bool accepts;	 /* something has come that may raise `exact` */
 
 	/* The leader. */

@@ -10,7 +10,7 @@ view_reset(struct vr *r)
 {
 	struct fastpaxos *f = fastpaxos_of(r);
 	f->stream = (struct fastpaxos_stream){0};
-	f->life = f->proven = f->top = f->asked = r->gap.end = 0;
+	f->life = f->proven = f->top = f->asked = f->missed = r->gap.end = 0;
 	f->own_last = r->log.last;
 	f->next = r->log.last + 1;
 	f->voted = specpaxos_agreed(r);

@@ -96,6 +96,7 @@ follower_vote(struct vr *r, const struct message *m, uint64_t seq, struct outbox
 	struct fastpaxos *f = fastpaxos_of(r);
 	if (seq > r->log.last && !fastpaxos_fits(r, seq)) {
 		f->realigns = true;
+		f->missed = max_u64(f->missed, seq);
 		return;
 	}
 	f->next++;

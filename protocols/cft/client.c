@@ -246,9 +246,12 @@ dispute(struct client *c, uint32_t index, uint16_t replica, uint64_t now_ns, str
 	bool asked = (c->sent[index] & SENT_DISPUTE) != 0 && leader != replica_bit(replica);
 	if (!alike_differs(&c->alike, index, replica))
 		return;
-	uint64_t retry_ns = c->ops.config.retry_ns + CLIENT_PATIENCE * c->ops.latency_ns;
+	/* The mean latency may still be that of an outage. */
+	uint64_t retry_ns = c->ops.config.retry_ns;
+	uint64_t latency_ns = c->ops.latency_ns < retry_ns ? c->ops.latency_ns : retry_ns;
 	if ((c->sent[index] & SENT_AGAIN) != 0)
-		client_slots_hurry(&c->ops, index, now_ns + retry_ns);
+		client_slots_hurry(
+		    &c->ops, index, now_ns + retry_ns + CLIENT_PATIENCE * latency_ns);
 	if (asked)
 		return;
 	c->sent[index] |= SENT_DISPUTE;

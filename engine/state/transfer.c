@@ -200,7 +200,9 @@ ask_timeout_ns_max(const struct transfer_ask *ask)
 static bool
 answer_is_too_slow(const struct transfer_ask *ask, uint64_t number)
 {
-	return number < ask->number && ask->timeout_ns == ask_timeout_ns_max(ask) &&
+	/* It may come while the peer rests, and so still have the last number. */
+	bool late = number < ask->number || (number == ask->number && ask->overdue);
+	return late && ask->timeout_ns == ask_timeout_ns_max(ask) &&
 	       ask->slow_doublings < SLOW_DOUBLINGS_MAX;
 }
 

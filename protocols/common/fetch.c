@@ -108,13 +108,26 @@ fetch_budget_take(struct fetch_budget *b, const struct member *me, uint32_t most
 	return true;
 }
 
+/*
+ * Has it lately used a new time of day? Earlier releases send a view or a height instead. After a
+ * return to one, or with a clock that was set back, no request is new.
+ */
+static bool
+numbers_its_requests(const struct fetcher *f, const struct fetch_peer *p)
+{
+	enum { LATELY_TIMEOUTS = 4, TIME_OF_DAY_BITS = 40 };
+	return p->window.numbers.highest >> TIME_OF_DAY_BITS != 0 &&
+	       f->me->now_ns - p->budgets[true].since_ns <
+		   LATELY_TIMEOUTS * f->me->config.view_timeout_ns;
+}
+
 bool
 fetch_serve(struct fetcher *f, uint16_t peer, uint32_t size, bool is_new)
 {
 	check(peer < f->me->config.replicas_count);
 	struct fetch_budget *b = &f->peers[peer].budgets[is_new];
 	/* Answers to replays would fill the peer's reassembly buffers ahead of those it needs. */
-	bool replayed = !is_new && f->peers[peer].window.numbers.highest != 0;
+	bool replayed = !is_new && numbers_its_requests(f, &f->peers[peer]);
 	if (!fetch_budget_take(b, f->me, replayed ? 1 : f->answers_max) ||
 	    b->size >= max_u64(FETCH_SIZE_MIN, period_ns(f->me) / SERVE_BYTE_NS))
 		return false;

@@ -63,8 +63,8 @@ struct fetcher {
 };
 
 /*
- * `me` stays with *f. A peer gets `answers_max` messages per period. Once it is known to number its
- * requests, those that are not new get only one more.
+ * `me` stays with *f. A peer gets `answers_max` messages per period. While its own requests are
+ * new, others get only one more.
  */
 void fetch_init(struct fetcher *f, const struct member *me, uint32_t answers_max);
 

@@ -144,6 +144,21 @@ each_peer_has_a_budget(void)
 }
 
 static void
+replays_yield_to_new_requests(void)
+{
+	begin(4);
+	fetcher.peers[0].window.numbers.highest = 1800000000000000; /* a time of day */
+	fetcher.peers[2].window.numbers.highest = 7;		    /* an earlier release's view */
+	CU_ASSERT(fetch_serve(&fetcher, 0, 1, true));
+	CU_ASSERT(fetch_serve(&fetcher, 2, 1, true));
+	CU_ASSERT_EQUAL(flood(0, 1), 1);
+	CU_ASSERT_EQUAL(flood(2, 1), FETCH_ANSWERS);
+	/* The peer has gone back to an earlier release, or its clock has. */
+	me.now_ns += 4ULL * TIMEOUT_NS;
+	CU_ASSERT_EQUAL(flood(0, 1), FETCH_ANSWERS);
+}
+
+static void
 peers_are_served_in_turn(void)
 {
 	const replica_set owed = replica_bit(0) | replica_bit(5) | replica_bit(127);
@@ -184,6 +199,7 @@ static const struct unit_story stories[] = {
     {"haste does not restart the rotation", haste_keeps_the_rotation},
     {"waits grow with tries and size, up to a limit", waits_grow},
     {"each peer has a budget of messages and bytes", each_peer_has_a_budget},
+    {"replays yield to new requests, but old releases do not", replays_yield_to_new_requests},
     {"peers are served in turn", peers_are_served_in_turn},
 };
 

@@ -70,8 +70,8 @@ sequencers_cut(struct drawer *d, replica_set candidates, bool only_one)
 		return;
 	replica_set replicas = only_one ? one_of(d, candidates) : some_of(d, candidates);
 	replica_set sequencers = d->sequencers;
-	/* Or these are left with one that loses long frames. */
-	if (set_count(sequencers) > 1 && chance(d, 50)) {
+	/* Or these are left with one that loses long frames. With slow disks that is a limit. */
+	if (set_count(sequencers) > 1 && !d->model->durable && chance(d, 50)) {
 		replica_set degraded = one_of(d, sequencers);
 		link_add(d, FAULT_BLACK_HOLE, degraded, d->all, 2 * sizeof(struct message_header));
 		sequencers &= ~degraded;

@@ -677,6 +677,11 @@ adapt_timeouts(const struct sim *sim)
 		const struct fault *f = &sim->schedule.list[sim->active[i]];
 		if (f->kind == FAULT_SLOW && f->type == MESSAGE_BLOCKS)
 			timeouts += TRANSFER_TRIPS * f->amount / sim->options.view_timeout_ns;
+		/* Each leader may have to try each sequencer. */
+		if (f->kind == FAULT_BLACK_HOLE && f->end_ns != FAULT_NEVER &&
+		    set_first(f->from) >= sim->replicas_count + sim->clients_count)
+			timeouts += (uint64_t)sim->replicas_count * sim->sequencers_count
+				    << BACKOFF_DOUBLINGS_MAX;
 	}
 	return timeouts + sim->config->grace;
 }

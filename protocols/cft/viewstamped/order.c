@@ -174,5 +174,6 @@ vr_order_decide(struct vr *r, uint64_t seq, struct outbox *out)
 	/* It goes on: so this view will do, until somebody has to wait again. */
 	r->wanted = 0;
 	r->suspects = 0;
+	r->failed_leading &= r->backoff.doublings == BACKOFF_DOUBLINGS_MAX;
 	r->hooks.deliver(r, out);
 }

@@ -46,36 +46,46 @@ alive_ns(const struct vr *r, uint64_t heard_ns)
 	return trusted_ns(r, max_u64(heard_ns, r->woken_ns));
 }
 
-/*
- * A follower that has long heard no sequencer could not lead. As a last resort it takes the
- * leader's word for the sequencer, and puts up with a leader whose disk is slow.
- */
+/* Has a whole round of leaders failed? Then only one with a slow disk may have a sequencer. */
 static bool
-depends_on_leader(const struct vr *r)
+is_last_resort(const struct vr *r)
 {
-	return !vr_leads(r) && r->backoff.doublings == BACKOFF_DOUBLINGS_MAX &&
-	       r->me.now_ns - r->stamp_ns > backoff_timeout_ns(&r->backoff, &r->me);
+	return r->hooks.sequenced && r->failed_leading &&
+	       r->backoff.doublings == BACKOFF_DOUBLINGS_MAX;
 }
 
-uint64_t
-vr_probe_alive_ns(const struct vr *r)
+static uint64_t
+slow_leader_ns(const struct vr *r)
+{
+	const struct vitals_peer *leader = &r->vitals.peers[vr_primary(r)];
+	uint64_t write_ns = min_u64(leader->disk_ns, r->me.config.view_timeout_ns);
+	return is_last_resort(r) && !vr_leads(r) ? leader->fit_ns + LENIENCY_TIMEOUTS * write_ns
+						 : 0;
+}
+
+static uint64_t
+usual_alive_ns(const struct vr *r)
 {
 	uint64_t at_ns = TIME_NEVER;
 	/* While the leader's journal is full, a sequencer that diverts hears nothing either. */
 	uint64_t mute_ns = vr_leads(r) ? 0 : vitals_mute_ns(&r->vitals, vr_primary(r));
 	if (!vr_leads(r))
 		at_ns = alive_ns(r, r->vitals.peers[vr_primary(r)].fit_ns) + mute_ns;
-	if (r->hooks.sequencer_ns != NULL && depends_on_leader(r)) {
-		const struct vitals_peer *leader = &r->vitals.peers[vr_primary(r)];
-		uint64_t write_ns = min_u64(leader->disk_ns, r->me.config.view_timeout_ns);
-		return max_u64(at_ns, leader->fit_ns + LENIENCY_TIMEOUTS * write_ns);
-	}
-	if (r->hooks.sequencer_ns == NULL || !r->active)
+	/* A follower that has long heard no sequencer goes by the leader's word for it. */
+	bool defers = !vr_leads(r) && r->backoff.doublings == BACKOFF_DOUBLINGS_MAX &&
+		      r->me.now_ns - r->stamp_ns > backoff_timeout_ns(&r->backoff, &r->me);
+	if (r->hooks.sequencer_ns == NULL || !r->active || defers)
 		return at_ns;
 	uint64_t heard_ns = r->hooks.sequencer_ns(r);
 	uint64_t timeouts = leniency_applies(&r->leniency) ? LENIENCY_TIMEOUTS : 0;
 	return min_u64(at_ns, max_u64(alive_ns(r, heard_ns) + mute_ns,
 				  heard_ns + timeouts * r->me.config.view_timeout_ns));
+}
+
+uint64_t
+vr_probe_alive_ns(const struct vr *r)
+{
+	return max_u64(usual_alive_ns(r), slow_leader_ns(r));
 }
 
 void
@@ -162,7 +172,7 @@ vr_probe_on_message(struct vr *r, const struct event *event, struct outbox *out)
 	    probe.value != 0 && probe.value <= r->me.view && r->active && !vr_leads(r) &&
 	    bft_primary(&r->me.config, r->me.config.instance, probe.value - 1) == r->me.config.self;
 	bool hangs = vitals_disk_hangs(&r->vitals);
-	const struct vitals_role role = {.leads = r->active && vr_leads(r),
+	const struct vitals_role role = {.leads = r->active && vr_leads(r) && !is_last_resort(r),
 	    .fit = is_fit(r) && !outdated && !hangs,
 	    .abstains = hangs};
 	switch (probe.kind) {

@@ -268,6 +268,15 @@ state_awaited_writers(struct sim_node *node, replica_set awaited)
 			(sim->now_ns - sim->around.horizon_ns) / sim->options.view_timeout_ns));
 }
 
+static replica_set
+down_find(const struct sim *sim)
+{
+	replica_set down = 0;
+	for (uint16_t i = 0; i < sim->replicas_count; i++)
+		down |= sim->nodes[i].up ? 0 : replica_bit(i);
+	return down;
+}
+
 void
 state_dead_writer(struct sim_node *node, const struct heartbeat *h, uint64_t view, uint64_t left)
 {
@@ -278,6 +287,9 @@ state_dead_writer(struct sim_node *node, const struct heartbeat *h, uint64_t vie
 		*abandoned = max_u64(*abandoned, left);
 	else if (view == *abandoned && left < view)
 		state_awaited_writers(node, h->late);
+	/* One that dies while it fetches a state beside a censored request is awaited as long. */
+	if (sim->config->search && (heartbeat_laggards(h) & down_find(sim)) != 0)
+		state_awaited_writers(node, heartbeat_laggards(h));
 	if ((h->alive & ~h->timely & ~sim->core) != 0)
 		state_lenient_wait(node);
 }

@@ -116,6 +116,7 @@ state_sequenced(struct sim_node *node, uint16_t instance, bool opened)
 	if (!opened && r->active && leniency_applies(&r->leniency) &&
 	    r->me.now_ns - sequenced_sequencer_ns(r) > 2 * r->me.config.view_timeout_ns)
 		state_lenient_wait(node);
+	state_passing_over(node, instance);
 }
 
 void

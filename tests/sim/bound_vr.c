@@ -125,6 +125,20 @@ peers_judge(struct sim_node *node, const struct vr *r)
 }
 
 void
+state_passing_over(struct sim_node *node, uint16_t instance)
+{
+	const struct vr *r = node_machine(node, instance);
+	if (!node->sim->config->search || r->active || r->take.active ||
+	    r->passed_ns <= r->change_ns)
+		return;
+	for (replica_set left = member_others(&r->me) & ~r->suspects; left != 0; left &= left - 1) {
+		const struct vitals_peer *peer = &r->vitals.peers[set_first(left)];
+		if (peer->disk_ns > r->me.config.view_timeout_ns && !peer->abstains)
+			state_awaited_writers(node, left & -left);
+	}
+}
+
+void
 state_vr(struct sim_node *node, uint16_t instance, bool opened)
 {
 	const struct vr *r = node_machine(node, instance);
@@ -134,5 +148,6 @@ state_vr(struct sim_node *node, uint16_t instance, bool opened)
 	if (opened)
 		return;
 	peers_judge(node, r);
+	state_passing_over(node, instance);
 	state_logs(node, instance, log_rank);
 }

@@ -149,6 +149,8 @@ void state_awaited_writers(struct sim_node *node, replica_set awaited);
 void state_lenient_wait(struct sim_node *node);
 /* The same for a silent sequencer of a crash-tolerant mode. */
 void state_sequenced(struct sim_node *node, uint16_t instance, bool opened);
+/* A new primary that passes over a suspect waits for the others' long writes: see vr.md. */
+void state_passing_over(struct sim_node *node, uint16_t instance);
 
 /* No vote is two checkpoints ahead of what may be stable, and a restart makes none stable. */
 struct checkpoints;

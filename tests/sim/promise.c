@@ -284,7 +284,8 @@ state_dead_writer(struct sim_node *node, const struct heartbeat *h, uint64_t vie
 	uint64_t *abandoned =
 	    votes_word(&sim->oracle.votes, about(h->me->config.instance, ABOUT_ABANDONED, 0, 0));
 	/* A timer that has run through the outage may also expire after it. */
-	if (sim->now_ns <= sim->around.horizon_ns || (left == view && (h->late & ~sim->core) != 0))
+	if (sim->now_ns <= sim->around.horizon_ns ||
+	    (left == view && (h->late & down_find(sim)) != 0))
 		*abandoned = max_u64(*abandoned, left);
 	else if (view == *abandoned && left < view)
 		state_awaited_writers(node, h->late);

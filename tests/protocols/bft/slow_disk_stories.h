@@ -276,7 +276,8 @@ censored_views_grow_when_used_up(void)
 	CU_ASSERT_EQUAL(censored_view_spend(&h, &me, 128, true), 128);
 	CU_ASSERT_EQUAL(censored_view_spend(&h, &me, 64, false), 0);
 	CU_ASSERT_EQUAL(censored_view_spend(&h, &me, 9000, true), 256); /* in an outage */
-	CU_ASSERT_EQUAL(censored_view_spend(&h, &me, 2, true), 512);
+	CU_ASSERT_EQUAL(censored_view_spend(&h, &me, 2, true), 2 + 64); /* a short transfer */
+	CU_ASSERT_EQUAL(censored_view_spend(&h, &me, 500, true), 512);
 	heartbeat_on_batch(&h, true, 1);
 	CU_ASSERT(h.censored_ns == 0 && h.waited_ns == 0);
 }

@@ -389,6 +389,7 @@ pile_tell(struct pile p)
 			.mutate = bound_inflate},
 		    {.when = checkpoints_overflow, .lasting = true, .optional = true},
 		    {.when = sequencer_hurry},
+		    {.type = NEOBFT_BACKLOG, .until = 1, .optional = true, .act = SCENARIO_DROP},
 		},
 	};
 	tell_unpaced(&s);

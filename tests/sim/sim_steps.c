@@ -211,3 +211,14 @@ steps_turn(struct sim *sim, void (*begin)(struct sim *sim, uint32_t index))
 		step_begin(sim, begin);
 	}
 }
+
+bool
+steps_isolate_sequencers(const struct sim *sim, const struct fault *f)
+{
+	replica_set sequencers =
+	    set_range(sim->replicas_count + sim->clients_count, sim->sequencers_count);
+	replica_set candidates = set_below(sim->replicas_count) & ~without_memory(sim);
+	return (f->kind == FAULT_PARTITION || f->kind == FAULT_ONE_WAY) &&
+	       (f->to & sequencers) != 0 && (f->to & ~sequencers) == 0 &&
+	       (candidates & ~f->from) == 0;
+}

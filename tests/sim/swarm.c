@@ -775,6 +775,8 @@ full_load_judge(struct sim *sim, const struct fault *f)
 		if (other->kind == FAULT_UNHEARD && (other->to & ~sim->liars) == 0 &&
 		    (other->to & ~sim->steps.lost) != 0)
 			return;
+		if (steps_isolate_sequencers(sim, other))
+			return;
 	}
 	trace_note(sim, "all clients ask without a pause");
 	sim->steps_max += load_steps(sim);

@@ -3,6 +3,8 @@
 #include "protocols/cft/viewstamped/replica.h"
 
 enum { ASK_TICKS = 4, MISTAKES_MAX = 8, PREMATURE_MAX = 127 };
+/* A leader of last resort may be silent for so many of its writes, and leads for so many. */
+enum { SILENT_WRITES = 2, TURN_WRITES = 64 };
 
 /* ---- who is alive ------------------------------------------------------------------- */
 
@@ -59,8 +61,17 @@ slow_leader_ns(const struct vr *r)
 {
 	const struct vitals_peer *leader = &r->vitals.peers[vr_primary(r)];
 	uint64_t write_ns = min_u64(leader->disk_ns, r->me.config.view_timeout_ns);
-	return is_last_resort(r) && !vr_leads(r) ? leader->fit_ns + LENIENCY_TIMEOUTS * write_ns
-						 : 0;
+	uint64_t silence_ns =
+	    max_u64(LENIENCY_TIMEOUTS * write_ns, SILENT_WRITES * leader->disk_ns);
+	return is_last_resort(r) && !vr_leads(r) ? leader->fit_ns + silence_ns : 0;
+}
+
+/* Its own slowness keeps the timeout long, so a last resort must let the others try again. */
+static bool
+may_resign(const struct vr *r)
+{
+	uint64_t turn_ns = TURN_WRITES * max_u64(r->vitals.disk_ns, r->me.config.view_timeout_ns);
+	return !is_last_resort(r) || r->me.now_ns - r->change_ns > turn_ns;
 }
 
 static uint64_t
@@ -172,7 +183,7 @@ vr_probe_on_message(struct vr *r, const struct event *event, struct outbox *out)
 	    probe.value != 0 && probe.value <= r->me.view && r->active && !vr_leads(r) &&
 	    bft_primary(&r->me.config, r->me.config.instance, probe.value - 1) == r->me.config.self;
 	bool hangs = vitals_disk_hangs(&r->vitals);
-	const struct vitals_role role = {.leads = r->active && vr_leads(r) && !is_last_resort(r),
+	const struct vitals_role role = {.leads = r->active && vr_leads(r) && may_resign(r),
 	    .fit = is_fit(r) && !outdated && !hangs,
 	    .abstains = hangs};
 	switch (probe.kind) {

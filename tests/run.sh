@@ -231,7 +231,7 @@ part_suites()
 
 part_seeds()
 {
-	suites "gcc, all seeds of the scenarios" build-gcc --tiers first --scenarios
+	suites "gcc, all seeds of the scenarios" build-gcc --tiers first ci --scenarios
 }
 
 part_tiers()
@@ -246,7 +246,7 @@ part_no_store()
 
 part_suites_ci()
 {
-	suites "gcc, tier ci" build-gcc --tiers ci
+	OSKR_ONE_SEED=1 suites "gcc, tier ci" build-gcc --tiers ci
 }
 
 part_installed()

@@ -3,7 +3,8 @@
 """Builds and runs the meson tests of some tiers; tests/run.sh calls it.
 
 A test is in the tier `ci` or `long` if it is in the meson suite of that name, or if tiers.toml
-says so. All others are in the tier `first`. The tier `long` has groups, for the shards of run.sh.
+says so. Tests of mutants need a build of their own, and are never in the tier `first`; all others
+are. The tier `long` has groups, for the shards of run.sh.
 """
 import argparse
 import fnmatch
@@ -51,7 +52,7 @@ class Build:
             if tier in test["suite"] or any(fnmatch.fnmatch(test["name"], pattern)
                                             for pattern in patterns):
                 return tier
-        return "first"
+        return "ci" if any(map(has_mutants, map(self.targets.get, test["depends"]))) else "first"
 
     def compile(self, tests):
         """Scripts find the programs by themselves, so they get all but those of other tests."""
@@ -92,9 +93,8 @@ class Build:
     def words(self, test):
         """The upper-case names in a test's arguments, and in the code of its own program."""
         text = " ".join(test["cmd"])
-        if any(target["filename"][0] == test["cmd"][0] and "-DBFT_MUTANTS" in part["parameters"]
-               for target in map(self.targets.get, test["depends"])
-               for part in target["target_sources"]):
+        if any(target["filename"][0] == test["cmd"][0] and has_mutants(target)
+               for target in map(self.targets.get, test["depends"])):
             for file in self.sources(test):
                 text += re.sub(r"(?s)/\*.*?\*/|\bRULE\(\w+\)", " ", file.read_text())
         return set(re.findall(r"\b[A-Z][A-Z0-9_]+\b", text))
@@ -116,6 +116,10 @@ class Build:
         for test in tests:
             group = group_of(test) if self.tier(test) == "long" else ""
             print(f"{self.tier(test):6}{queue_of(test):10}{test['name']:40} {group}".rstrip())
+
+
+def has_mutants(target):
+    return any("-DBFT_MUTANTS" in part["parameters"] for part in target["target_sources"])
 
 
 @functools.cache

@@ -180,5 +180,6 @@ foreach rule, row : unsanitized ? noticed_rules : {}
   is_story = row[0] != 'conformance'
   test('broken_' + rule.to_lower(), noticed,
     args: [rule, row[2], noticing[row[0]], is_story ? [] : row[1].split()],
-    kwargs: sim_test + {'env': untouched + (is_story ? ['OSKR_STORY=' + row[1]] : [])})
+    kwargs: sim_test + {'suite': ['sim', 'simulated', 'ci'],
+      'env': untouched + (is_story ? ['OSKR_STORY=' + row[1]] : [])})
 endforeach

@@ -20,5 +20,5 @@ endforeach
 
 foreach name : run_command(regressions, 'names', check: true).stdout().split()
   test('regression_' + name, regressions, args: ['check', meson.current_build_dir(), name],
-    depends: unfixed_programs, suite: ['sim', 'simulated'], timeout: 600, env: untouched)
+    depends: unfixed_programs, suite: ['sim', 'simulated', 'ci'], timeout: 600, env: untouched)
 endforeach

@@ -17,6 +17,7 @@ enum { EXIT_USAGE = 2 };
 static const char usage[] = "usage: conformance [OPTION]...\n"
 			    "  -m MODE   this protocol alone\n"
 			    "  -c CASE   this case alone\n"
+			    "  -x LIST   not these cases, separated by commas\n"
 			    "  -v N      this variant alone; odd ones have disks\n"
 			    "  -p N      the fault at this point alone\n"
 			    "  -e N      the fault at every Nth point (1)\n"
@@ -28,6 +29,7 @@ static const char usage[] = "usage: conformance [OPTION]...\n"
 struct command {
 	const char *mode; /* NULL: all */
 	const char *name; /* NULL: all */
+	const char *excluded;
 	uint64_t variant;
 	uint64_t point;
 	uint64_t stride;
@@ -90,6 +92,9 @@ option_parse(struct command *c, int key)
 	case 'c':
 		c->name = optarg;
 		return true;
+	case 'x':
+		c->excluded = optarg;
+		return true;
 	case 't':
 		c->run.trace = stdout;
 		return true;
@@ -114,6 +119,19 @@ selected(const char *wanted, const char *name)
 	return wanted == NULL || strcmp(wanted, name) == 0;
 }
 
+static bool
+is_listed(const char *list, const char *name)
+{
+	for (;; list++) {
+		size_t size = strcspn(list, ",");
+		if (size == strlen(name) && strncmp(list, name, size) == 0)
+			return true;
+		list += size;
+		if (*list == '\0')
+			return false;
+	}
+}
+
 static int
 refuse(const char *why)
 {
@@ -124,11 +142,12 @@ refuse(const char *why)
 int
 main(int argc, char **argv)
 {
-	struct command c = {.variant = EVERY, .point = EVERY, .stride = 1, .run.seed = 1};
+	struct command c = {
+	    .excluded = "", .variant = EVERY, .point = EVERY, .stride = 1, .run.seed = 1};
 	struct sim_protocol protocol;
 	uint64_t runs_count = 0;
 	bool passes = true;
-	for (int key; (key = getopt(argc, argv, ":m:c:v:p:e:s:g:th")) != -1;) {
+	for (int key; (key = getopt(argc, argv, ":m:c:x:v:p:e:s:g:th")) != -1;) {
 		if (key == 'h') {
 			printf("%s", usage);
 			for (uint32_t i = 0; conformance_at(i) != NULL; i++)
@@ -145,6 +164,7 @@ main(int argc, char **argv)
 		for (uint32_t i = 0; conformance_at(i) != NULL; i++) {
 			c.run.what = conformance_at(i);
 			if (selected(c.mode, c.run.mode) && selected(c.name, c.run.what->name) &&
+			    !is_listed(c.excluded, c.run.what->name) &&
 			    conformance_applies(c.run.what, &protocol))
 				passes &= case_passes(&c, &runs_count);
 		}

@@ -190,8 +190,13 @@ endif
 # What every registered protocol must survive.
 conformance = executable('conformance', 'conformance.c', 'conformance_main.c', kwargs: sim_build)
 if get_option('b_sanitize') == 'none'
-  test('conformance', conformance, args: ['-e', '37'], suite: ['sim', 'simulated'], timeout: 900,
-    env: untouched)
+  costly_cases = ['disks-slow', 'large-behind', 'thousand-views']
+  test('conformance', conformance, args: ['-e', '37', '-x', ','.join(costly_cases)],
+    suite: ['sim', 'simulated'], timeout: 900, env: untouched)
+  foreach name : costly_cases
+    test('conformance_' + name, conformance, args: ['-e', '37', '-c', name],
+      suite: ['sim', 'simulated', 'ci'], timeout: 900, env: untouched)
+  endforeach
   # In these seeds the only replica that clients reach leads next; a primary loses its own proposal.
   foreach run : [['hotstuff', 'views-behind', '3'], ['zyzzyva', 'clock-after-outage', '2']]
     test('conformance_' + run[0], conformance, args: ['-m', run[0], '-c', run[1], '-s', run[2]],

@@ -70,6 +70,12 @@ sequencers_cut(struct drawer *d, replica_set candidates, bool only_one)
 		return;
 	replica_set replicas = only_one ? one_of(d, candidates) : some_of(d, candidates);
 	replica_set sequencers = d->sequencers;
+	/* The only possible leader may be silent for longer than any failure detector waits. */
+	if (!only_one && d->model->durable && chance(d, 20)) {
+		replicas = candidates;
+		link_add(d, FAULT_SLOW_DISK, d->replicas & ~candidates, 0,
+		    PICK(&d->random, 6, 12, 15) * d->timeout_ns);
+	}
 	/* Or these are left with one that loses long frames. With slow disks that is a limit. */
 	if (set_count(sequencers) > 1 && !d->model->durable && chance(d, 50)) {
 		replica_set degraded = one_of(d, sequencers);

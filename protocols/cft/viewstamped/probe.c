@@ -74,6 +74,15 @@ may_resign(const struct vr *r)
 	return !is_last_resort(r) || r->me.now_ns - r->change_ns > turn_ns;
 }
 
+/* Faster peers are no reason to call its disk hung, as long as a write takes its usual time. */
+static bool
+last_resort_writes(const struct vr *r)
+{
+	const struct vitals *v = &r->vitals;
+	return is_last_resort(r) && vr_leads(r) && v->disk_ns > r->me.config.view_timeout_ns &&
+	       r->me.now_ns - v->lag.busy_ns <= SILENT_WRITES * v->disk_ns;
+}
+
 static uint64_t
 usual_alive_ns(const struct vr *r)
 {
@@ -182,7 +191,7 @@ vr_probe_on_message(struct vr *r, const struct event *event, struct outbox *out)
 	bool outdated =
 	    probe.value != 0 && probe.value <= r->me.view && r->active && !vr_leads(r) &&
 	    bft_primary(&r->me.config, r->me.config.instance, probe.value - 1) == r->me.config.self;
-	bool hangs = vitals_disk_hangs(&r->vitals);
+	bool hangs = vitals_disk_hangs(&r->vitals) && !last_resort_writes(r);
 	const struct vitals_role role = {.leads = r->active && vr_leads(r) && may_resign(r),
 	    .fit = is_fit(r) && !outdated && !hangs,
 	    .abstains = hangs};

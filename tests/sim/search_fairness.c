@@ -10,6 +10,7 @@ enum {
 	STEPS_COUNT = 8, /* longer than this ending */
 	ANSWERS_MAX = 4, /* that each client must get */
 	SEQUENCER_GAP_TIMEOUTS = 8,
+	FEW_CLIENTS = 8, /* a short log on a very slow disk serves so many within the deadline */
 };
 
 static void
@@ -71,7 +72,8 @@ sequencers_cut(struct drawer *d, replica_set candidates, bool only_one)
 	replica_set replicas = only_one ? one_of(d, candidates) : some_of(d, candidates);
 	replica_set sequencers = d->sequencers;
 	/* The only possible leader may be silent for longer than any failure detector waits. */
-	if (!only_one && d->model->durable && chance(d, 20)) {
+	if (!only_one && d->model->durable && d->sim->options.clients <= FEW_CLIENTS &&
+	    chance(d, 20)) {
 		replicas = candidates;
 		link_add(d, FAULT_SLOW_DISK, d->replicas & ~candidates, 0,
 		    PICK(&d->random, 6, 12, 15) * d->timeout_ns);

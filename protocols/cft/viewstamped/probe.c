@@ -136,7 +136,9 @@ is_fit(const struct vr *r)
 	for (uint32_t i = 0; i < r->me.config.replicas_count; i++)
 		reached += i != r->me.config.self &&
 			   alive_ns(r, r->vitals.peers[i].answered_ns) > r->me.now_ns;
-	return !r->lost && !r->apply.moving && !sequencer_is_lost(r) &&
+	/* Whoever else leads may outrun a last resort again before its next turn. */
+	bool catches_up = is_last_resort(r) && vr_leads(r);
+	return !r->lost && (!r->apply.moving || catches_up) && !sequencer_is_lost(r) &&
 	       (r->backoff.doublings == 0 || reached >= r->me.quorum);
 }
 

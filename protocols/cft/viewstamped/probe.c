@@ -137,7 +137,9 @@ is_fit(const struct vr *r)
 		reached += i != r->me.config.self &&
 			   alive_ns(r, r->vitals.peers[i].answered_ns) > r->me.now_ns;
 	/* Whoever else leads may outrun a last resort again before its next turn. */
-	bool catches_up = is_last_resort(r) && vr_leads(r);
+	bool blocks_arrive = r->apply.transferred_ns > r->transfer_ns &&
+			     vitals_alive_ns(&r->vitals, r->apply.transferred_ns) > r->me.now_ns;
+	bool catches_up = is_last_resort(r) && vr_leads(r) && blocks_arrive;
 	return !r->lost && (!r->apply.moving || catches_up) && !sequencer_is_lost(r) &&
 	       (r->backoff.doublings == 0 || reached >= r->me.quorum);
 }

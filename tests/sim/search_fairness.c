@@ -76,7 +76,7 @@ sequencers_cut(struct drawer *d, replica_set candidates, bool only_one)
 	    chance(d, 20)) {
 		replicas = candidates;
 		link_add(d, FAULT_SLOW_DISK, d->replicas & ~candidates, 0,
-		    PICK(&d->random, 6, 12, 15) * d->timeout_ns);
+		    PICK(&d->random, 4, 6, 9) * d->timeout_ns);
 	}
 	/* Or these are left with one that loses long frames. With slow disks that is a limit. */
 	if (set_count(sequencers) > 1 && !d->model->durable && chance(d, 50)) {

@@ -63,7 +63,9 @@ slow_leader_ns(const struct vr *r)
 	uint64_t write_ns = min_u64(leader->disk_ns, r->me.config.view_timeout_ns);
 	uint64_t silence_ns =
 	    max_u64(LENIENCY_TIMEOUTS * write_ns, SILENT_WRITES * leader->disk_ns);
-	return is_last_resort(r) && !vr_leads(r) ? leader->fit_ns + silence_ns : 0;
+	/* It asks for the next view itself if it has lost its sequencer. */
+	bool gives_up = r->peers[vr_primary(r)].wanted > r->me.view;
+	return is_last_resort(r) && !vr_leads(r) && !gives_up ? leader->fit_ns + silence_ns : 0;
 }
 
 /* Its own slowness keeps the timeout long, so a last resort must let the others try again. */

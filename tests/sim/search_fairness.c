@@ -71,13 +71,6 @@ sequencers_cut(struct drawer *d, replica_set candidates, bool only_one)
 		return;
 	replica_set replicas = only_one ? one_of(d, candidates) : some_of(d, candidates);
 	replica_set sequencers = d->sequencers;
-	/* The only possible leader may be silent for longer than any failure detector waits. */
-	if (!only_one && d->model->durable && d->sim->options.clients <= FEW_CLIENTS &&
-	    chance(d, 20)) {
-		replicas = candidates;
-		link_add(d, FAULT_SLOW_DISK, d->replicas & ~candidates, 0,
-		    PICK(&d->random, 4, 6, 9) * d->timeout_ns);
-	}
 	/* Or these are left with one that loses long frames. With slow disks that is a limit. */
 	if (set_count(sequencers) > 1 && !d->model->durable && chance(d, 50)) {
 		replica_set degraded = one_of(d, sequencers);
@@ -288,8 +281,20 @@ liars_can_lie(const struct drawer *d)
 	return d->liars != 0 && !steps_exceed(d->sim, &lie);
 }
 
-void
-search_fairness_ending(struct drawer *d, bool liars_go_on)
+/* The only replica that reaches a sequencer is silent for longer than a failure detector waits. */
+static void
+slow_sole_leader_add(struct drawer *d)
+{
+	replica_set leader = one_of(d, d->replicas);
+	search_earlier_faults_end(d);
+	step_now(d, STEPS_COUNT);
+	link_add(d, FAULT_SLOW_DISK, leader, 0, PICK(&d->random, 4, 6, 12) * d->timeout_ns);
+	link_add(d, FAULT_ONE_WAY, d->replicas & ~leader, d->sequencers, 0);
+	add(d, (struct fault){.kind = FAULT_FULL_LOAD, .from = leader, .amount = 2});
+}
+
+static void
+hindrances_add(struct drawer *d, bool liars_go_on)
 {
 	replica_set replica = one_of(d, d->replicas & ~d->liars);
 	replica_set client = one_of(d, d->clients);
@@ -359,4 +364,14 @@ search_fairness_ending(struct drawer *d, bool liars_go_on)
 	dead = twins_of(d) | (d->sim->options.instances > 1 ? d->liars : 0);
 	if (dead != 0)
 		lasting_add(d, (struct fault){.kind = FAULT_CRASH, .from = dead});
+}
+
+void
+search_fairness_ending(struct drawer *d, bool liars_go_on)
+{
+	if (d->sequencers != 0 && !d->model->byzantine && d->model->durable &&
+	    d->sim->options.clients <= FEW_CLIENTS && chance(d, 10))
+		slow_sole_leader_add(d);
+	else
+		hindrances_add(d, liars_go_on);
 }

@@ -117,12 +117,9 @@ state_sequenced(struct sim_node *node, uint16_t instance, bool opened)
 	    r->me.now_ns - sequenced_sequencer_ns(r) > 2 * r->me.config.view_timeout_ns)
 		state_lenient_wait(node);
 	state_passing_over(node, instance);
-	/* A leader of last resort that dies or hangs passes for one in a long write: nopaxos.md. */
-	bool is_up = node->sim->nodes[vr_primary(r)].up;
-	uint64_t long_ns = (is_up ? 1 : LENIENCY_TIMEOUTS / 2) * r->me.config.view_timeout_ns;
-	const struct vitals_peer *leader = &r->vitals.peers[vr_primary(r)];
-	if (!opened && r->failed_leading && r->backoff.doublings == BACKOFF_DOUBLINGS_MAX &&
-	    leader->disk_ns > long_ns && r->me.now_ns < leader->fit_ns + 2 * leader->disk_ns)
+	/* To one without a session, a slow leader that fails seems to write: see nopaxos.md. */
+	if (!opened && r->sessionless && r->backoff.doublings == BACKOFF_DOUBLINGS_MAX &&
+	    r->vitals.peers[vr_primary(r)].disk_ns > r->me.config.view_timeout_ns)
 		state_awaited_writers(node, replica_bit(vr_primary(r)));
 }
 

@@ -174,6 +174,7 @@ sequenced_on_leave(struct vr *r)
 		s->tried = tried_add(r, s->tried);
 	if (s->life != 0 && s->asked_ns != 0)
 		s->tried_leading = tried_add(r, s->tried_leading);
+	r->sessionless |= s->asked_ns != 0 && s->life == 0;
 	if (r->backoff.doublings == 0)
 		s->tried = s->tried_leading = 0;
 	s->overflowed = s->overflowed && r->backoff.doublings > 0;

@@ -56,16 +56,27 @@ is_last_resort(const struct vr *r)
 	       r->backoff.doublings == BACKOFF_DOUBLINGS_MAX;
 }
 
+/* A follower that got no session itself has no better offer than a leader in a long write. */
+static uint64_t
+long_write_ns(const struct vr *r, const struct vitals_peer *leader)
+{
+	if (!r->sessionless || leader->disk_ns <= r->me.config.view_timeout_ns)
+		return 0;
+	/* Beside faster peers, a disk that is always busy counts as hung. */
+	uint64_t heard_ns = leader->abstains ? leader->answered_ns : leader->fit_ns;
+	return heard_ns + SILENT_WRITES * leader->disk_ns;
+}
+
 static uint64_t
 slow_leader_ns(const struct vr *r)
 {
 	const struct vitals_peer *leader = &r->vitals.peers[vr_primary(r)];
 	uint64_t write_ns = min_u64(leader->disk_ns, r->me.config.view_timeout_ns);
-	uint64_t silence_ns =
-	    max_u64(LENIENCY_TIMEOUTS * write_ns, SILENT_WRITES * leader->disk_ns);
 	/* It asks for the next view itself if it has lost its sequencer. */
 	bool gives_up = r->peers[vr_primary(r)].wanted > r->me.view;
-	return is_last_resort(r) && !vr_leads(r) && !gives_up ? leader->fit_ns + silence_ns : 0;
+	if (!is_last_resort(r) || vr_leads(r) || gives_up)
+		return 0;
+	return max_u64(leader->fit_ns + LENIENCY_TIMEOUTS * write_ns, long_write_ns(r, leader));
 }
 
 /* Its own slowness keeps the timeout long, so a last resort must let the others try again. */
@@ -74,15 +85,6 @@ may_resign(const struct vr *r)
 {
 	uint64_t turn_ns = TURN_WRITES * max_u64(r->vitals.disk_ns, r->me.config.view_timeout_ns);
 	return !is_last_resort(r) || r->me.now_ns - r->change_ns > turn_ns;
-}
-
-/* Faster peers are no reason to call its disk hung, as long as a write takes its usual time. */
-static bool
-last_resort_writes(const struct vr *r)
-{
-	const struct vitals *v = &r->vitals;
-	return is_last_resort(r) && vr_leads(r) && v->disk_ns > r->me.config.view_timeout_ns &&
-	       r->me.now_ns - v->lag.busy_ns <= SILENT_WRITES * v->disk_ns;
 }
 
 static uint64_t
@@ -197,7 +199,7 @@ vr_probe_on_message(struct vr *r, const struct event *event, struct outbox *out)
 	bool outdated =
 	    probe.value != 0 && probe.value <= r->me.view && r->active && !vr_leads(r) &&
 	    bft_primary(&r->me.config, r->me.config.instance, probe.value - 1) == r->me.config.self;
-	bool hangs = vitals_disk_hangs(&r->vitals) && !last_resort_writes(r);
+	bool hangs = vitals_disk_hangs(&r->vitals);
 	const struct vitals_role role = {.leads = r->active && vr_leads(r) && may_resign(r),
 	    .fit = is_fit(r) && !outdated && !hangs,
 	    .abstains = hangs};

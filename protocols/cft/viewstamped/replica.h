@@ -164,8 +164,8 @@ struct vr {
 		uint64_t floor; /* hooks.keep may set it: what is missing below comes as a state */
 	} take;
 	replica_set suspects; /* since the last commit, their entries have not arrived in time */
-	bool
-	    failed_leading; /* it has left a view of its own, and the timeout has not eased since */
+	bool failed_leading;  /* it has left its own view, and the timeout has not eased since */
+	bool sessionless;     /* no sequencer answered in the last view that it led */
 
 	/* Timers. */
 	uint64_t progress_ns; /* when the lowest uncommitted slot became that */

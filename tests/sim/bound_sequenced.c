@@ -109,6 +109,24 @@ bound_speculative(struct oracle *o, uint16_t node, const struct message *m)
 		promised_raise(&o->sim->nodes[node], ABOUT_PREPARED, h->view, h->seq);
 }
 
+/* A slow leader of last resort that has failed seems to write: see nopaxos.md. */
+static void
+last_resort_allow(struct sim_node *node, const struct vr *r)
+{
+	const struct vitals_peer *leader = &r->vitals.peers[vr_primary(r)];
+	uint64_t timeout_ns = r->me.config.view_timeout_ns;
+	if (!r->failed_leading || r->backoff.doublings != BACKOFF_DOUBLINGS_MAX ||
+	    set_has(node->sim->core, vr_primary(r)))
+		return;
+	uint64_t silent_ns = r->me.now_ns - leader->fit_ns;
+	if (vitals_alive_ns(&r->vitals, leader->fit_ns) < r->me.now_ns &&
+	    leader->disk_ns > timeout_ns / 2 &&
+	    silent_ns < LENIENCY_TIMEOUTS * min_u64(leader->disk_ns, timeout_ns))
+		state_lenient_wait(node);
+	if (r->sessionless && leader->disk_ns > timeout_ns)
+		state_awaited_writers(node, replica_bit(vr_primary(r)));
+}
+
 void
 state_sequenced(struct sim_node *node, uint16_t instance, bool opened)
 {
@@ -117,10 +135,8 @@ state_sequenced(struct sim_node *node, uint16_t instance, bool opened)
 	    r->me.now_ns - sequenced_sequencer_ns(r) > 2 * r->me.config.view_timeout_ns)
 		state_lenient_wait(node);
 	state_passing_over(node, instance);
-	/* To one without a session, a slow leader that fails seems to write: see nopaxos.md. */
-	if (!opened && r->sessionless && r->backoff.doublings == BACKOFF_DOUBLINGS_MAX &&
-	    r->vitals.peers[vr_primary(r)].disk_ns > r->me.config.view_timeout_ns)
-		state_awaited_writers(node, replica_bit(vr_primary(r)));
+	if (!opened)
+		last_resort_allow(node, r);
 }
 
 void

@@ -123,7 +123,7 @@ last_resort_allow(struct sim_node *node, const struct vr *r)
 	    leader->disk_ns > timeout_ns / 2 &&
 	    silent_ns < LENIENCY_TIMEOUTS * min_u64(leader->disk_ns, timeout_ns))
 		state_lenient_wait(node);
-	if (r->sessionless && leader->disk_ns > timeout_ns)
+	if (vr_probe_lacks_sequencer(r) && leader->disk_ns > timeout_ns)
 		state_awaited_writers(node, replica_bit(vr_primary(r)));
 }
 

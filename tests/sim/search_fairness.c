@@ -288,8 +288,17 @@ slow_sole_leader_add(struct drawer *d)
 	replica_set leader = one_of(d, d->replicas);
 	search_earlier_faults_end(d);
 	step_now(d, STEPS_COUNT);
-	link_add(d, FAULT_SLOW_DISK, leader, 0, PICK(&d->random, 4, 6, 12) * d->timeout_ns);
-	link_add(d, FAULT_ONE_WAY, d->replicas & ~leader, d->sequencers, 0);
+	uint64_t timeouts = PICK(&d->random, 4, 6, 12);
+	link_add(d, FAULT_SLOW_DISK, leader, 0, timeouts * d->timeout_ns);
+	replica_set others = d->replicas & ~leader;
+	/* Others that only lose long frames use up their turns, and most of the deadline. */
+	if (timeouts > 4 || d->model->replicas_count > 3) {
+		link_add(d, FAULT_ONE_WAY, others, d->sequencers, 0);
+	} else {
+		uint64_t size = sizeof(struct message_header);
+		link_add(d, FAULT_BLACK_HOLE, others, d->sequencers, size);
+		link_add(d, FAULT_BLACK_HOLE, d->sequencers, others, size);
+	}
 	add(d, (struct fault){.kind = FAULT_FULL_LOAD, .from = leader, .amount = 2});
 }
 

@@ -59,6 +59,8 @@ sequenced_on_stamp(struct vr *r, const struct event *event, struct outbox *out)
 	}
 	probe_answer(r, event, out);
 	r->stamp_ns = r->me.now_ns;
+	if (h->type != MESSAGE_TICK)
+		r->ordered_ns = r->me.now_ns;
 	bool needs_session = s->life == 0 && vr_leads(r);
 	if (h->view > r->me.view) {
 		vr_view_ask(

@@ -56,11 +56,18 @@ is_last_resort(const struct vr *r)
 	       r->backoff.doublings == BACKOFF_DOUBLINGS_MAX;
 }
 
-/* A follower that got no session itself has no better offer than a leader in a long write. */
+bool
+vr_probe_lacks_sequencer(const struct vr *r)
+{
+	return r->sessionless ||
+	       r->me.now_ns - r->ordered_ns > backoff_timeout_ns(&r->backoff, &r->me);
+}
+
+/* A follower that could not serve itself has no better offer than a leader in a long write. */
 static uint64_t
 long_write_ns(const struct vr *r, const struct vitals_peer *leader)
 {
-	if (!r->sessionless || leader->disk_ns <= r->me.config.view_timeout_ns)
+	if (!vr_probe_lacks_sequencer(r) || leader->disk_ns <= r->me.config.view_timeout_ns)
 		return 0;
 	/* Beside faster peers, a disk that is always busy counts as hung. */
 	uint64_t heard_ns = leader->abstains ? leader->answered_ns : leader->fit_ns;

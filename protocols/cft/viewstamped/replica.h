@@ -175,6 +175,7 @@ struct vr {
 	uint64_t tick;
 	uint64_t woken_ns;	 /* when a tick was last late by more than a view timeout */
 	uint64_t stamp_ns;	 /* when a sequencer was last heard */
+	uint64_t ordered_ns;	 /* when the last stamped request came */
 	uint64_t relayed_nonce;	 /* of the last sequencer whose probe was relayed; 0: none */
 	uint64_t request_ns;	 /* when a request last came past the sequencer */
 	uint64_t reminded;	 /* 1 + the commit-number at the last reminder to the sequencer */

@@ -132,6 +132,18 @@ is_listed(const char *list, const char *name)
 	}
 }
 
+/* Is each name of the list that of a case, and there once? */
+static bool
+lists_cases(const char *list)
+{
+	uint32_t unknown = *list != '\0';
+	for (const char *at = list; *at != '\0'; at++)
+		unknown += *at == ',';
+	for (uint32_t i = 0; conformance_at(i) != NULL; i++)
+		unknown -= is_listed(list, conformance_at(i)->name);
+	return unknown == 0;
+}
+
 static int
 refuse(const char *why)
 {
@@ -159,6 +171,8 @@ main(int argc, char **argv)
 	}
 	if (optind < argc)
 		return refuse("unexpected argument");
+	if (!lists_cases(c.excluded))
+		return refuse("-x has an unknown or repeated case");
 	for (uint32_t m = 0; m < registry_count() && sim_mode_at(m, &protocol); m++) {
 		c.run.mode = protocol.protocol->name;
 		for (uint32_t i = 0; conformance_at(i) != NULL; i++) {

@@ -197,6 +197,9 @@ if get_option('b_sanitize') == 'none'
     test('conformance_' + name, conformance, args: ['-e', '37', '-c', name],
       suite: ['sim', 'simulated', 'ci'], timeout: 900, env: untouched)
   endforeach
+  test('conformance_unknown_case', conformance,
+    args: ['-m', 'vr', '-c', 'views-behind', '-e', '37', '-x', 'disks-slow,disk-slow'],
+    should_fail: true, suite: ['sim', 'simulated'], env: untouched)
   # In these seeds the only replica that clients reach leads next; a primary loses its own proposal.
   foreach run : [['hotstuff', 'views-behind', '3'], ['zyzzyva', 'clock-after-outage', '2']]
     test('conformance_' + run[0], conformance, args: ['-m', run[0], '-c', run[1], '-s', run[2]],

@@ -123,8 +123,13 @@ last_resort_allow(struct sim_node *node, const struct vr *r)
 	    leader->disk_ns > timeout_ns / 2 &&
 	    silent_ns < LENIENCY_TIMEOUTS * min_u64(leader->disk_ns, timeout_ns))
 		state_lenient_wait(node);
-	if (vr_probe_lacks_sequencer(r) && leader->disk_ns > timeout_ns)
-		state_awaited_writers(node, replica_bit(vr_primary(r)));
+	/* The documented rule, restated, so that a replica that waits in other cases fails. */
+	bool lacks_sequencer = r->sessionless || r->me.now_ns - r->ordered_ns > 64 * timeout_ns;
+	/* One whose disk hangs still answers, and so passes for busy until its view ends. */
+	bool answers = vitals_alive_ns(&r->vitals, leader->answered_ns) > r->me.now_ns;
+	uint64_t view = answers ? 16 * min_u64(leader->disk_ns, 15 * timeout_ns) / timeout_ns : 0;
+	if (lacks_sequencer && leader->disk_ns > timeout_ns)
+		state_awaited_for(node, replica_bit(vr_primary(r)), max_u64(view, 64));
 }
 
 void

@@ -258,14 +258,20 @@ state_lenient_wait(struct sim_node *node)
 }
 
 void
-state_awaited_writers(struct sim_node *node, replica_set awaited)
+state_awaited_for(struct sim_node *node, replica_set awaited, uint64_t timeouts)
 {
 	struct sim *sim = node->sim;
 	if (sim->now_ns > sim->around.horizon_ns && set_has(sim->core, node->index) &&
 	    (awaited & ~sim->core) != 0)
 		sim->service.excused = max_u64(sim->service.excused,
-		    min_u64(1U << BACKOFF_DOUBLINGS_MAX,
+		    min_u64(timeouts,
 			(sim->now_ns - sim->around.horizon_ns) / sim->options.view_timeout_ns));
+}
+
+void
+state_awaited_writers(struct sim_node *node, replica_set awaited)
+{
+	state_awaited_for(node, awaited, 1U << BACKOFF_DOUBLINGS_MAX);
 }
 
 static replica_set

@@ -142,6 +142,8 @@ void state_dead_writer(
     struct sim_node *node, const struct heartbeat *h, uint64_t view, uint64_t left);
 /* The same for any of these that is dead, in whatever view. */
 void state_awaited_writers(struct sim_node *node, replica_set awaited);
+/* Likewise, for up to so many timeouts instead of 64. */
+void state_awaited_for(struct sim_node *node, replica_set awaited, uint64_t timeouts);
 /*
  * Only this replica's lenient failure detector trusts a node that has failed. That takes longer
  * than the two timeouts that the service bound assumes.

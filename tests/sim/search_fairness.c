@@ -291,14 +291,20 @@ slow_sole_leader_add(struct drawer *d)
 	uint64_t timeouts = PICK(&d->random, 4, 6, 12);
 	link_add(d, FAULT_SLOW_DISK, leader, 0, timeouts * d->timeout_ns);
 	replica_set others = d->replicas & ~leader;
-	/* Others that only lose long frames use up their turns, and most of the deadline. */
-	if (timeouts > 4 || d->model->replicas_count > 3) {
-		link_add(d, FAULT_ONE_WAY, others, d->sequencers, 0);
-	} else {
-		uint64_t size = sizeof(struct message_header);
-		link_add(d, FAULT_BLACK_HOLE, others, d->sequencers, size);
-		link_add(d, FAULT_BLACK_HOLE, d->sequencers, others, size);
-	}
+	/* Those that lose only long frames get sessions, and fill their turns with no-ops. */
+	replica_set lossy = chance(d, 30) ? 0 : some_of(d, others);
+	uint64_t size = sizeof(struct message_header);
+	if (lossy != others)
+		link_add(d, FAULT_ONE_WAY, others & ~lossy, d->sequencers, 0);
+	if (lossy != others && chance(d, 25))
+		link_add(d, FAULT_ONE_WAY, d->sequencers, others & ~lossy, 0);
+	if (lossy != 0)
+		link_add(d, FAULT_BLACK_HOLE, d->sequencers, lossy, size);
+	if (lossy != 0 && chance(d, 50))
+		link_add(d, FAULT_BLACK_HOLE, lossy, d->sequencers, size);
+	/* One that cannot hear the leader asks for the next view in each of its turns. */
+	if (chance(d, 25))
+		link_add(d, FAULT_PARTITION, leader, one_of(d, others), 0);
 	add(d, (struct fault){.kind = FAULT_FULL_LOAD, .from = leader, .amount = 2});
 }
 

@@ -575,7 +575,7 @@ void steps_turn(struct sim *sim, void (*begin)(struct sim *sim, uint32_t index))
 uint64_t steps_edge_ns(const struct sim *sim);
 /* Would f be exceeded if this began now? */
 bool steps_exceed(const struct sim *sim, const struct fault *f);
-/* Does it leave sequencers only to replicas that have lost their memory, and so cannot lead? */
+/* Does it leave sequencers only to replicas that cannot lead, for lack of memory or a majority? */
 bool steps_isolate_sequencers(const struct sim *sim, const struct fault *f);
 
 /* ---- sim_draw.c: what the seed says of sizes ------------------------------ */

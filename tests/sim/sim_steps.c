@@ -218,6 +218,10 @@ steps_isolate_sequencers(const struct sim *sim, const struct fault *f)
 	replica_set sequencers =
 	    set_range(sim->replicas_count + sim->clients_count, sim->sequencers_count);
 	replica_set candidates = set_below(sim->replicas_count) & ~without_memory(sim);
+	/* The replica that has a sequencer also needs a majority. */
+	if (f->kind == FAULT_PARTITION && sequencers != 0 && !sim->config->protocol.byzantine &&
+	    ((f->from | f->to) & ~set_below(sim->replicas_count)) == 0)
+		return too_many(sim, f->to | sim->service.impaired);
 	return (f->kind == FAULT_PARTITION || f->kind == FAULT_ONE_WAY) &&
 	       (f->to & sequencers) != 0 && (f->to & ~sequencers) == 0 &&
 	       (candidates & ~f->from) == 0;

@@ -23,6 +23,7 @@ enum {
 	FETCHING_ROUNDS = 6,   /* of 20 timeouts, in which a leader may keep fetching states */
 	PACED_SLOTS = 4,       /* in a view timeout, at least: see apply_pace_charge() */
 	TRANSFER_TRIPS = 16,   /* that are allowed on top of ADAPT_TIMEOUTS */
+	CATCH_UP_WRITES = 128, /* likewise, of the only replica that gets stamped requests */
 	ADAPT_TIMEOUTS = 1000, /* in which a cluster must adapt to a slow network */
 	CONFINED_TIMEOUTS = 20,
 	SPEED_ROUNDS = 20,
@@ -672,6 +673,8 @@ adapt_timeouts(const struct sim *sim)
 {
 	uint64_t liars = set_count(sim->liars & set_below(sim->replicas_count));
 	uint64_t timeouts = (1 + liars) * ADAPT_TIMEOUTS + sim->service.excused;
+	uint64_t write_timeouts = 0;
+	bool lossy = false;
 	/* A quorum may need a laggard, whose transfer takes many round trips. */
 	for (uint32_t i = 0; i < sim->active_count; i++) {
 		const struct fault *f = &sim->schedule.list[sim->active[i]];
@@ -679,10 +682,17 @@ adapt_timeouts(const struct sim *sim)
 			timeouts += TRANSFER_TRIPS * f->amount / sim->options.view_timeout_ns;
 		/* Each leader may have to try each sequencer. */
 		if (f->kind == FAULT_BLACK_HOLE && f->end_ns != FAULT_NEVER &&
-		    set_first(f->from) >= sim->replicas_count + sim->clients_count)
+		    set_first(f->from) >= sim->replicas_count + sim->clients_count) {
 			timeouts += (uint64_t)sim->replicas_count * sim->sequencers_count
 				    << BACKOFF_DOUBLINGS_MAX;
+			lossy = true;
+		}
+		if (f->kind == FAULT_SLOW_DISK)
+			write_timeouts = f->amount / sim->options.view_timeout_ns;
 	}
+	/* Their no-ops leave a slow last resort behind, and it takes turns to catch up. */
+	if (lossy && write_timeouts > 4)
+		timeouts += CATCH_UP_WRITES * write_timeouts;
 	return timeouts + sim->config->grace;
 }
 

@@ -76,6 +76,7 @@ sequenced_on_stamp(struct vr *r, const struct event *event, struct outbox *out)
 		requests_requeue(&r->requests);
 	if (needs_session) {
 		s->life = stamp->life;
+		r->sessionless = false;
 		s->opened = h->view + 1;
 		s->slow &= r->me.now_ns - s->asked_ns > r->me.config.view_timeout_ns;
 		s->sequencer = h->sender - r->me.config.replicas_count;

@@ -3,8 +3,9 @@
 #include "protocols/cft/viewstamped/replica.h"
 
 enum { ASK_TICKS = 4, MISTAKES_MAX = 8, PREMATURE_MAX = 127 };
-/* A leader of last resort may be silent for so many of its writes, and leads for so many. */
-enum { SILENT_WRITES = 2, TURN_WRITES = 64 };
+/* For so many of its writes a last resort may be silent, go without a commit, and lead. */
+enum { SILENT_WRITES = 2, VIEW_WRITES = 16, TURN_WRITES = 64 };
+enum { WRITE_TIMEOUTS_MAX = 15 }; /* the slowest disk that durability.md promises to work with */
 
 /* ---- who is alive ------------------------------------------------------------------- */
 
@@ -56,8 +57,9 @@ is_last_resort(const struct vr *r)
 	       r->backoff.doublings == BACKOFF_DOUBLINGS_MAX;
 }
 
-bool
-vr_probe_lacks_sequencer(const struct vr *r)
+/* It got no session in its last turn, or no stamped request for the longest timeout. */
+static bool
+lacks_sequencer(const struct vr *r)
 {
 	return r->sessionless ||
 	       r->me.now_ns - r->ordered_ns > backoff_timeout_ns(&r->backoff, &r->me);
@@ -67,11 +69,11 @@ vr_probe_lacks_sequencer(const struct vr *r)
 static uint64_t
 long_write_ns(const struct vr *r, const struct vitals_peer *leader)
 {
-	if (!vr_probe_lacks_sequencer(r) || leader->disk_ns <= r->me.config.view_timeout_ns)
+	if (!lacks_sequencer(r) || leader->disk_ns <= r->me.config.view_timeout_ns)
 		return 0;
-	/* Beside faster peers, a disk that is always busy counts as hung. */
-	uint64_t heard_ns = leader->abstains ? leader->answered_ns : leader->fit_ns;
-	return heard_ns + SILENT_WRITES * leader->disk_ns;
+	uint64_t most_ns = backoff_timeout_ns(&r->backoff, &r->me);
+	/* Any answer counts: one so slow calls itself unfit for a busy disk, a lag or a pause. */
+	return leader->answered_ns + min_u64(SILENT_WRITES * leader->disk_ns, most_ns);
 }
 
 static uint64_t
@@ -84,6 +86,22 @@ slow_leader_ns(const struct vr *r)
 	if (!is_last_resort(r) || vr_leads(r) || gives_up)
 		return 0;
 	return max_u64(leader->fit_ns + LENIENCY_TIMEOUTS * write_ns, long_write_ns(r, leader));
+}
+
+/* The others may have left it behind, and each step of catching up waits for a write. */
+uint64_t
+vr_probe_timeout_ns(const struct vr *r)
+{
+	uint64_t usual_ns = backoff_timeout_ns(&r->backoff, &r->me);
+	if (!is_last_resort(r))
+		return usual_ns;
+	/* A leader gets no stamped request before it has begun its view. */
+	if (vr_leads(r) ? r->active && lacks_sequencer(r) : !lacks_sequencer(r))
+		return usual_ns;
+	uint64_t write_ns =
+	    vr_leads(r) ? r->vitals.disk_ns : r->vitals.peers[vr_primary(r)].disk_ns;
+	write_ns = min_u64(write_ns, WRITE_TIMEOUTS_MAX * r->me.config.view_timeout_ns);
+	return max_u64(usual_ns, VIEW_WRITES * write_ns);
 }
 
 /* Its own slowness keeps the timeout long, so a last resort must let the others try again. */
@@ -147,9 +165,10 @@ is_fit(const struct vr *r)
 	for (uint32_t i = 0; i < r->me.config.replicas_count; i++)
 		reached += i != r->me.config.self &&
 			   alive_ns(r, r->vitals.peers[i].answered_ns) > r->me.now_ns;
-	/* Whoever else leads may outrun a last resort again before its next turn. */
-	bool blocks_arrive = r->apply.transferred_ns > r->transfer_ns &&
+	/* The engine also reports the start of a transfer as an advance, with the next tick. */
+	bool blocks_arrive = r->apply.transferred_ns > r->transfer_ns + 2 * r->tick_ns &&
 			     vitals_alive_ns(&r->vitals, r->apply.transferred_ns) > r->me.now_ns;
+	/* Whoever else leads may outrun a last resort again before its next turn. */
 	bool catches_up = is_last_resort(r) && vr_leads(r) && blocks_arrive;
 	return !r->lost && (!r->apply.moving || catches_up) && !sequencer_is_lost(r) &&
 	       (r->backoff.doublings == 0 || reached >= r->me.quorum);
@@ -302,7 +321,7 @@ complaints_tick(struct vr *r, struct outbox *out)
 	uint64_t fit_ns = apply_is_outpaced(&r->apply) ? 0 : r->vitals.peers[vr_primary(r)].fit_ns;
 	uint64_t since_ns = max_u64(r->complaints.first_ns, fit_ns);
 	/* As for a request, a primary that is only slow gets the doubled timeout. */
-	uint64_t most_ns = since_ns + backoff_timeout_ns(&r->backoff, &r->me);
+	uint64_t most_ns = since_ns + vr_probe_timeout_ns(r);
 	/* A laggard takes the complaint's word for it, so that must itself have lasted. */
 	uint64_t until_ns = apply_is_outpaced(&r->apply) ? r->complaints.last_ns : r->me.now_ns;
 	uint64_t lasted_ns = until_ns - since_ns;

@@ -26,8 +26,8 @@ void vr_probe_on_complaint(struct vr *r);
 void vr_probe_tick(struct vr *r, struct outbox *out);
 /* Until when this view's primary and sequencer count as alive. Only while `backoff` is not 0. */
 uint64_t vr_probe_alive_ns(const struct vr *r);
-/* It got no session in its last turn, or no stamped request for the longest timeout. */
-bool vr_probe_lacks_sequencer(const struct vr *r);
+/* How long the view may go without progress, if they stay alive. */
+uint64_t vr_probe_timeout_ns(const struct vr *r);
 /* Counts the views in which the sequencer falls silent: its TICKs may queue behind requests. */
 void vr_probe_sequencer_judge(struct vr *r);
 /* Repeats would pile up behind the disk, or until a link's next burst, and crowd out the rest. */

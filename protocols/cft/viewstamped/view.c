@@ -75,7 +75,7 @@ expiry_ns(const struct vr *r, uint64_t since_ns)
 	uint64_t least_ns = since_ns + r->me.config.view_timeout_ns;
 	if (r->backoff.doublings == 0)
 		return least_ns;
-	uint64_t most_ns = since_ns + backoff_timeout_ns(&r->backoff, &r->me);
+	uint64_t most_ns = since_ns + vr_probe_timeout_ns(r);
 	uint64_t alive_ns = vr_probe_alive_ns(r);
 	return alive_ns < least_ns ? least_ns : alive_ns < most_ns ? alive_ns : most_ns;
 }
@@ -259,7 +259,6 @@ vr_view_leave(struct vr *r, uint64_t view, struct outbox *out)
 		r->calm_ns = r->me.now_ns + calm_ns;
 	suspects_add(r);
 	r->failed_leading |= vr_leads(r);
-	r->sessionless &= !vr_leads(r);
 	view_set(r, view, out);
 	backoff_on_failure(&r->backoff, BACKOFF_DOUBLINGS_MAX);
 	r->figures.view_changes++;

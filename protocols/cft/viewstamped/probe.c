@@ -76,14 +76,19 @@ long_write_ns(const struct vr *r, const struct vitals_peer *leader)
 	return leader->answered_ns + min_u64(SILENT_WRITES * leader->disk_ns, most_ns);
 }
 
+/* A leader asks for the next view itself if it has lost its sequencer. */
+static bool
+leader_gives_up(const struct vr *r)
+{
+	return r->peers[vr_primary(r)].wanted > r->me.view;
+}
+
 static uint64_t
 slow_leader_ns(const struct vr *r)
 {
 	const struct vitals_peer *leader = &r->vitals.peers[vr_primary(r)];
 	uint64_t write_ns = min_u64(leader->disk_ns, r->me.config.view_timeout_ns);
-	/* It asks for the next view itself if it has lost its sequencer. */
-	bool gives_up = r->peers[vr_primary(r)].wanted > r->me.view;
-	if (!is_last_resort(r) || vr_leads(r) || gives_up)
+	if (!is_last_resort(r) || vr_leads(r) || leader_gives_up(r))
 		return 0;
 	return max_u64(leader->fit_ns + LENIENCY_TIMEOUTS * write_ns, long_write_ns(r, leader));
 }
@@ -93,7 +98,7 @@ uint64_t
 vr_probe_timeout_ns(const struct vr *r)
 {
 	uint64_t usual_ns = backoff_timeout_ns(&r->backoff, &r->me);
-	if (!is_last_resort(r))
+	if (!is_last_resort(r) || leader_gives_up(r))
 		return usual_ns;
 	/* A leader gets no stamped request before it has begun its view. */
 	if (vr_leads(r) ? r->active && lacks_sequencer(r) : !lacks_sequencer(r))

@@ -57,12 +57,18 @@ is_last_resort(const struct vr *r)
 	       r->backoff.doublings == BACKOFF_DOUBLINGS_MAX;
 }
 
+/* Heartbeats show nothing, for a sequencer may lose only its long frames. */
+static bool
+lacks_stamps(const struct vr *r)
+{
+	return r->me.now_ns - r->ordered_ns > backoff_timeout_ns(&r->backoff, &r->me);
+}
+
 /* It got no session in its last turn, or no stamped request for the longest timeout. */
 static bool
 lacks_sequencer(const struct vr *r)
 {
-	return r->sessionless ||
-	       r->me.now_ns - r->ordered_ns > backoff_timeout_ns(&r->backoff, &r->me);
+	return r->sessionless || lacks_stamps(r);
 }
 
 /* A follower that could not serve itself has no better offer than a leader in a long write. */
@@ -125,9 +131,9 @@ usual_alive_ns(const struct vr *r)
 	uint64_t mute_ns = vr_leads(r) ? 0 : vitals_mute_ns(&r->vitals, vr_primary(r));
 	if (!vr_leads(r))
 		at_ns = alive_ns(r, r->vitals.peers[vr_primary(r)].fit_ns) + mute_ns;
-	/* A follower that has long heard no sequencer goes by the leader's word for it. */
-	bool defers = !vr_leads(r) && r->backoff.doublings == BACKOFF_DOUBLINGS_MAX &&
-		      r->me.now_ns - r->stamp_ns > backoff_timeout_ns(&r->backoff, &r->me);
+	/* A follower that has long had no stamped request goes by the leader's word for it. */
+	bool defers =
+	    lacks_stamps(r) && !vr_leads(r) && r->backoff.doublings == BACKOFF_DOUBLINGS_MAX;
 	if (r->hooks.sequencer_ns == NULL || !r->active || defers)
 		return at_ns;
 	uint64_t heard_ns = r->hooks.sequencer_ns(r);

@@ -196,6 +196,23 @@ raft_starved_ns(const struct raft *r)
 	return waited_ns;
 }
 
+static bool
+doubts_go_on(const struct raft *r)
+{
+	return r->following.doubted_last_ns != 0 &&
+	       r->me.now_ns - r->following.doubted_last_ns <
+		   PRE_VOTE_TIMEOUTS * r->me.config.view_timeout_ns;
+}
+
+/* A laggard executes nothing, so its pool may stay full of other requests than the starved one. */
+static uint64_t
+others_starved_ns(const struct raft *r)
+{
+	return apply_is_outpaced(&r->apply) && doubts_go_on(r)
+		   ? r->following.doubted_last_ns - r->following.doubted_ns
+		   : 0;
+}
+
 /* Heartbeats and probes are short, and may still flow when requests and entries are lost. */
 static bool
 leader_is_deaf(const struct raft *r, uint64_t latency_ns)
@@ -203,7 +220,8 @@ leader_is_deaf(const struct raft *r, uint64_t latency_ns)
 	uint64_t wait_ns = RELAY_TIMEOUTS * r->me.config.view_timeout_ns +
 			   backoff_timeout_ns(&r->backoff, &r->me) +
 			   LATENCIES_PER_TIMEOUT * latency_ns;
-	bool starved = raft_starved_ns(r) > wait_ns && RULE(RAFT_LEADS_STALLED);
+	uint64_t starved_ns = max_u64(raft_starved_ns(r), others_starved_ns(r));
+	bool starved = starved_ns > wait_ns && RULE(RAFT_LEADS_STALLED);
 	return (starved || vitals_is_deaf(&r->vitals, r->leader, r->following.since_ns)) &&
 	       RULE(RAFT_NO_CHECK_QUORUM);
 }
@@ -346,7 +364,7 @@ grant(const struct raft *r, const struct message_header *request, uint8_t type, 
 	member_say(&r->me, replica_bit(request->sender), &echo, out);
 }
 
-/* A pre-vote changes nothing here. It is refused while a leader is heard. */
+/* A pre-vote changes no term or vote. It is refused while a leader is heard. */
 void
 raft_on_pre_vote(struct raft *r, const struct message_header *h, struct outbox *out)
 {
@@ -355,6 +373,10 @@ raft_on_pre_vote(struct raft *r, const struct message_header *h, struct outbox *
 					  r->me.now_ns - r->heard_ns < r->timeout_ns);
 	if (h->view < r->me.view && RULE(RAFT_OLD_TERM_UNANSWERED))
 		newer_term_tell(r, h->sender, out);
+	if (h->view == r->me.view) {
+		r->following.doubted_ns = doubts_go_on(r) ? r->following.doubted_ns : r->me.now_ns;
+		r->following.doubted_last_ns = r->me.now_ns;
+	}
 	bool deposed = set_has(raft_deposed(r, DEPOSED_TIMEOUTS * r->timeout_ns), h->sender);
 	/* What a leader appends after it was given up would outdate every request. */
 	const struct raft_ballot *ballot = (const void *)h->digest;

@@ -35,6 +35,8 @@ struct raft_following {
 	uint64_t head_index;	      /* ... and the commit index when it last changed */
 	uint64_t owed;		      /* an index that sibling instances wait for, ... */
 	uint64_t owed_ns;	      /* ... since then */
+	uint64_t doubted_ns;	      /* since when others keep asking for pre-votes, ... */
+	uint64_t doubted_last_ns;     /* ... and when one last did */
 	uint64_t trusted_last;	      /* the log's last index before it became `unheard` */
 	bool probed;		      /* by the leader, whose timeout may therefore be long */
 	bool unheard;		      /* by the leader, whose messages then put off no election */

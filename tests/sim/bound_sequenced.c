@@ -125,8 +125,10 @@ last_resort_allow(struct sim_node *node, const struct vr *r)
 		state_lenient_wait(node);
 	/* The documented rule, restated, so that a replica that waits in other cases fails. */
 	bool lacks_sequencer = r->sessionless || r->me.now_ns - r->ordered_ns > 64 * timeout_ns;
-	/* One whose disk hangs still answers, and so passes for busy until its view ends. */
-	bool answers = vitals_alive_ns(&r->vitals, leader->answered_ns) > r->me.now_ns;
+	/* One whose disk hangs answers until its journal is full, and then has two more writes. */
+	uint64_t busy_ns = leader->answered_ns + min_u64(2 * leader->disk_ns, 64 * timeout_ns);
+	bool answers =
+	    max_u64(vitals_alive_ns(&r->vitals, leader->answered_ns), busy_ns) > r->me.now_ns;
 	uint64_t view = answers ? 16 * min_u64(leader->disk_ns, 15 * timeout_ns) / timeout_ns : 0;
 	if (lacks_sequencer && leader->disk_ns > timeout_ns)
 		state_awaited_for(node, replica_bit(vr_primary(r)), max_u64(view, 64));

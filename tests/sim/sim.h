@@ -377,6 +377,7 @@ struct sim_service {
 	uint64_t broken_ns;   /* how long it has lasted since, while a liar was a backup */
 	uint64_t views_sum;   /* of the instances at the horizon, */
 	bool split;	      /* and whether a correct replica had left one of those views */
+	bool overflowed;      /* after the horizon, a shrunk receive queue has lost a request */
 	replica_set impaired; /* nodes that are up but may be unable to lead, mask */
 	uint64_t timed_ns;    /* when `views` were last looked at; here, times include the leaps */
 	uint64_t longest_ns;  /* of the views before the horizon in which clients have waited */

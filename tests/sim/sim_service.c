@@ -162,15 +162,17 @@ broken_view_follow(struct sim *sim)
 
 /*
  * A search heals while all clients wait. If they retry together and a shrunk pool takes only a few
- * requests, they are served in turns, one for each retry. The bound on any answer stays as it is.
+ * requests, they are served in turns, one for each retry. A shrunk receive queue that loses part of
+ * such a burst costs one turn. The bound on any answer stays as it is.
  */
 static uint64_t
 queue_timeouts(const struct sim *sim)
 {
 	uint32_t held_max = sim->plan.protocol.held_max;
-	if (!sim->config->search || held_max == 0)
+	uint64_t turns = held_max != 0 ? (sim->options.clients - 1) / held_max : 0;
+	if (!sim->config->search)
 		return 0;
-	return (sim->options.clients - 1) / held_max *
+	return max_u64(turns, sim->service.overflowed) *
 	       client_slots_interval_max_ns(&sim->plan.protocol) / sim->options.view_timeout_ns;
 }
 

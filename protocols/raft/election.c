@@ -10,6 +10,7 @@ enum {
 	LATE_PART = 4,		   /* of the timeout: pre-votes that take longer are late */
 	PRE_VOTE_TIMEOUTS = 16,	   /* the longest that a pre-vote counts */
 	DEPOSED_TIMEOUTS = 4,	   /* in which a leader that was given up gets no pre-vote */
+	DEPOSED_MEMORY = 256,	   /* timeouts after which the next such leader is another matter */
 	RELAY_TIMEOUTS = 3,	   /* in which a lost relay is repeated, also through others */
 };
 
@@ -23,11 +24,30 @@ become_follower(struct raft *r)
 	if (r->role == RAFT_LEADER) {
 		r->leader = RAFT_NOBODY;
 		r->leading.progress.owed = 0;
+		r->following.voters = 0;
 		reads_drop(&r->reads);
 		/* Its entries may be replaced, so their requests must be relayed again. */
 		requests_requeue(&r->requests);
 	}
 	r->role = RAFT_FOLLOWER;
+}
+
+/* Those given up shortly before the present leader. Up to f faulty ones could take turns. */
+static replica_set
+predecessors(const struct raft *r)
+{
+	replica_set earlier =
+	    raft_deposed(r, DEPOSED_MEMORY * r->me.config.view_timeout_ns) & ~raft_leader_bit(r);
+	return set_count(earlier) < r->me.config.replicas_count - r->me.quorum ? earlier : 0;
+}
+
+/* They get no pre-vote, so that slower replicas have their turn. */
+static replica_set
+shunned(const struct raft *r)
+{
+	uint64_t span_ns = DEPOSED_TIMEOUTS * r->timeout_ns;
+	bool begins = r->following.unheard && r->me.now_ns - r->following.trusted_ns < span_ns;
+	return raft_deposed(r, span_ns) | (begins ? predecessors(r) : 0);
 }
 
 static void
@@ -37,7 +57,7 @@ term_begin(struct raft *r, uint64_t term)
 	become_follower(r);
 	/* It has the longest log, and may be the quickest to win again. */
 	if (r->following.unheard) {
-		r->deposed = r->leader;
+		r->deposed = raft_leader_bit(r) | predecessors(r);
 		r->deposed_ns = r->me.now_ns;
 	}
 	r->me.view = term;
@@ -265,8 +285,10 @@ raft_election_tick(struct raft *r, struct outbox *out)
 	}
 	if (r->leader != RAFT_NOBODY && r->me.now_ns - r->heard_ns < r->me.config.view_timeout_ns)
 		r->starved_ns = raft_starved_ns(r);
-	if (!r->following.unheard)
+	if (!r->following.unheard) {
 		r->following.trusted_last = r->log.last;
+		r->following.trusted_ns = r->me.now_ns;
+	}
 	/* A deaf leader cannot learn that the disks are fast again, so its check-quorum is late. */
 	r->following.unheard =
 	    r->leader != RAFT_NOBODY && r->role != RAFT_LEADER && leader_is_deaf(r, latency_ns);
@@ -288,6 +310,7 @@ campaign(struct raft *r, enum raft_role role, struct outbox *out)
 	if (role == RAFT_CANDIDATE) {
 		term_begin(r, r->me.view + 1);
 		r->voted_for = r->me.config.self;
+		r->following.voters = raft_self(r);
 		raft_persist(r, out);
 		outbox_note(out, "starts an election for term %lu", r->me.view, 0, 0);
 	}
@@ -316,18 +339,24 @@ pre_vote_won(struct raft *r, struct outbox *out)
 	}
 }
 
-/* The echo tells this candidacy from one in the same term before a loss of memory. */
+/*
+ * The echo tells this candidacy from one in the same term before a loss of memory. Votes count for
+ * the whole term, since replicas that refuse theirs may have made the timeout too short.
+ */
 void
 raft_on_vote(struct raft *r, const struct message_header *h, struct outbox *out)
 {
 	const struct raft_ballot *ballot = (const void *)h->digest;
 	enum raft_role role = h->type == RAFT_VOTE ? RAFT_CANDIDATE : RAFT_PRE_CANDIDATE;
+	replica_set *voters = role == RAFT_CANDIDATE ? &r->following.voters : &r->supporters;
+	bool late = role == RAFT_CANDIDATE && r->role == RAFT_PRE_CANDIDATE &&
+		    r->leader == RAFT_NOBODY && *voters != 0;
 	/* A leader that was given up may lengthen the log while each pre-vote is under way. */
 	bool echoes = h->seq == r->log.last || (role == RAFT_PRE_CANDIDATE && r->following.unheard);
-	if (r->role != role || !echoes || ballot->last_term != r->log.last_term)
+	if ((r->role != role && !late) || !echoes || ballot->last_term != r->log.last_term)
 		return;
-	r->supporters |= replica_bit(h->sender);
-	if (quorum_count(r->supporters) < r->me.quorum)
+	*voters |= replica_bit(h->sender);
+	if (quorum_count(*voters) < r->me.quorum)
 		return;
 	if (r->apply.moving)
 		raft_snapshot_cancel(r, out); /* a leader needs a state, and no leader offers one */
@@ -377,7 +406,7 @@ raft_on_pre_vote(struct raft *r, const struct message_header *h, struct outbox *
 		r->following.doubted_ns = doubts_go_on(r) ? r->following.doubted_ns : r->me.now_ns;
 		r->following.doubted_last_ns = r->me.now_ns;
 	}
-	bool deposed = set_has(raft_deposed(r, DEPOSED_TIMEOUTS * r->timeout_ns), h->sender);
+	bool deposed = set_has(shunned(r), h->sender);
 	/* What a leader appends after it was given up would outdate every request. */
 	const struct raft_ballot *ballot = (const void *)h->digest;
 	bool was_fit = r->following.unheard && ballot->last_term == r->log.last_term &&

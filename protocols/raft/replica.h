@@ -38,6 +38,8 @@ struct raft_following {
 	uint64_t doubted_ns;	      /* since when others keep asking for pre-votes, ... */
 	uint64_t doubted_last_ns;     /* ... and when one last did */
 	uint64_t trusted_last;	      /* the log's last index before it became `unheard` */
+	uint64_t trusted_ns;	      /* when that was */
+	replica_set voters;	      /* for this replica; 0 unless it is a candidate, or was one */
 	bool probed;		      /* by the leader, whose timeout may therefore be long */
 	bool unheard;		      /* by the leader, whose messages then put off no election */
 	struct progress_gap gap;
@@ -87,12 +89,13 @@ struct raft {
 	uint64_t heard_ns;
 	uint64_t timeout_ns;
 	uint64_t jitter_ns;
-	uint64_t campaign_ns;	/* when it last became a candidate or pre-candidate */
-	bool hesitates;		/* it has won the pre-vote, and campaigns when the timer ends */
-	replica_set supporters; /* mask of voters; at a leader, of those heard since `heard_ns` */
+	uint64_t campaign_ns; /* when it last became a candidate or pre-candidate */
+	bool hesitates;	      /* it has won the pre-vote, and campaigns when the timer ends */
+	replica_set
+	    supporters; /* mask of pre-voters; at a leader, of those heard since `heard_ns` */
 	struct backoff backoff;
-	uint32_t deposed;    /* the last leader that this replica has given up, ... */
-	uint64_t deposed_ns; /* ... and when; 0: none */
+	replica_set deposed; /* the last leaders that this replica has given up, up to f, ... */
+	uint64_t deposed_ns; /* ... and when the latest was; 0: none */
 	uint16_t followed;   /* the leader that was heard last, ... */
 	uint64_t starved_ns; /* ... and raft_starved_ns() at that time */
 	uint64_t tick;
@@ -116,13 +119,11 @@ struct raft {
 	union apply_bookmark bookmark;
 };
 
-/* The mask of a leader that was given up within so long. */
+/* The mask of the leaders that were given up, if the latest was within so long. */
 static inline replica_set
 raft_deposed(const struct raft *r, uint64_t span_ns)
 {
-	return r->deposed_ns != 0 && r->me.now_ns - r->deposed_ns < span_ns
-		   ? replica_bit(r->deposed)
-		   : 0;
+	return r->deposed_ns != 0 && r->me.now_ns - r->deposed_ns < span_ns ? r->deposed : 0;
 }
 
 static inline bool

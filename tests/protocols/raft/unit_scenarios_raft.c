@@ -345,7 +345,7 @@ forgotten_vote(void)
 	lose(R(4), ~R(3), ~ONLY(RAFT_APPEND_REPLY));
 	lose(R(3), R(0), ONLY(RAFT_NEWER_TERM));
 	step_down(0, 4);
-	AWAIT(raft(4)->supporters == (R(3) | R(4)));
+	AWAIT(raft(4)->following.voters == (R(3) | R(4)));
 	cut(R(4), ANYONE);
 	uint32_t frozen = freeze(R(4));
 	AWAIT(raft(0)->leading.successor == 0);

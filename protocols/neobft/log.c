@@ -29,12 +29,6 @@ neobft_log_message_size(const struct protocol_config *config)
 
 /* ---- what came ---------------------------------------------------------------------- */
 
-static uint64_t
-slot_of(const struct neobft *r, uint64_t number)
-{
-	return r->start.seq + (number - r->start.number);
-}
-
 struct entry *
 neobft_log_place(const struct neobft *r, uint64_t seq)
 {
@@ -70,7 +64,7 @@ is_wanted(const struct neobft *r, const struct message_header *h)
 	if (r->start.rank == 0 || h->view != r->start.life || h->seq <= r->start.number ||
 	    !is_source(r, h->sender))
 		return false;
-	uint64_t seq = slot_of(r, h->seq);
+	uint64_t seq = neobft_slot_of(r, h->seq);
 	return seq > r->top && seq <= neobft_last(r) && !is_stored(r, seq);
 }
 
@@ -114,7 +108,7 @@ neobft_log_screen(const struct neobft *r, const struct message *m, struct claims
 	if (ticks ? m->body_size != 0 : !are_requests(r, m))
 		return VERDICT_DROP;
 	bool news = h->view == r->sources[index].life && h->seq > r->sources[index].last;
-	if (!ticks && !news && !is_wanted(r, h))
+	if (!ticks && !news && !is_wanted(r, h) && !neobft_probe_is_awaited(r, m))
 		return VERDICT_DROP;
 	claims_add_message(claims, m, KEY_SEQUENCER + index, r->me.config.self);
 	if (outlines_screen_vouched(&r->me, m, 0, claims) == VERDICT_DROP)
@@ -131,20 +125,6 @@ neobft_log_is_fed(const struct neobft *r)
 {
 	const struct source *s = &r->sources[neobft_source(r)];
 	return s->life == r->start.life && neobft_source_is_alive(r, s);
-}
-
-static void
-probe_look(struct neobft *r, const struct message *m, uint64_t seq)
-{
-	struct probe probe;
-	memcpy(&probe, m->header->digest, sizeof(probe));
-	if (m->body_size > 0 || probe.replica != r->me.config.self || probe.nonce != r->nonce)
-		return;
-	/* Any slot of it will do, and replays must not keep it ahead of what is stable. */
-	if (r->probe != 0 && r->probe_rank == r->start.rank && r->probe < seq)
-		return;
-	r->probe = seq;
-	r->probe_rank = r->start.rank;
 }
 
 void
@@ -166,7 +146,7 @@ neobft_log_on_stamp(struct neobft *r, const struct event *event, struct outbox *
 			r->figures.uncovered++;
 			return;
 		}
-		uint64_t seq = slot_of(r, h->seq);
+		uint64_t seq = neobft_slot_of(r, h->seq);
 		if (!covered && (r->unproven == 0 || seq < r->unproven))
 			r->unproven = seq;
 		check(h->size <= r->message_size);
@@ -174,9 +154,11 @@ neobft_log_on_stamp(struct neobft *r, const struct event *event, struct outbox *
 		memcpy(neobft_log_bytes(r, seq), h, h->size);
 		if (__builtin_expect(r->me.config.durable, 0))
 			neobft_remember_entry(r, seq, out);
-		if (__builtin_expect(r->silent, 0))
-			probe_look(r, m, seq);
+		if (__builtin_expect(m->body_size == 0, 0))
+			neobft_probe_on_logged(r, m, seq, out);
 	}
+	if (__builtin_expect(r->silent, 0))
+		neobft_probe_on_stamp(r, m);
 	neobft_log_advance(r);
 	if (__builtin_expect(r->me.config.round_trip_ns != 0, 0))
 		fetch_ahead(r, out);
@@ -217,7 +199,7 @@ log_end(const struct neobft *r)
 		return end;
 	const struct source *s = &r->sources[neobft_source(r)];
 	if (r->active && s->life == r->start.life && s->last > r->start.number)
-		end = slot_of(r, s->last);
+		end = neobft_slot_of(r, s->last);
 	for (uint32_t i = 0; !r->active && i < r->me.config.replicas_count; i++) {
 		const struct stand *stand = &r->peers[i].stand;
 		if (stand->present && stand->leaving.rank == r->start.rank &&
@@ -348,7 +330,7 @@ neobft_log_on_fetch(struct neobft *r, const struct message_header *h, struct out
 {
 	if (r->start.rank == 0 || h->view != r->start.life || h->seq <= r->start.number)
 		return;
-	uint64_t seq = slot_of(r, h->seq);
+	uint64_t seq = neobft_slot_of(r, h->seq);
 	for (uint32_t i = 0; i < NEOBFT_FETCHED_MAX; i++, seq++) {
 		const struct message_header *ordered = neobft_log_read(r, seq);
 		if (ordered == NULL)

@@ -5,6 +5,7 @@ protocols_sources += files(
   'describe.c',
   'execute.c',
   'log.c',
+  'probe.c',
   'rehearsal.c',
   'remember.c',
   'replica.c',

@@ -40,7 +40,7 @@ enum neobft_type {
 	NEOBFT_SYNC,	     /* no body; digest: of the state after seq */
 	NEOBFT_STABLE,	     /* the same: q have said so */
 	NEOBFT_FETCH,	     /* no body; view: a sequencer's life; seq: the number wanted first */
-	NEOBFT_PROBE,	     /* to the sequencer, or the own disk; no body; seq: not sent before */
+	NEOBFT_PROBE,	     /* to the sequencer, via peers too, or the own disk; seq: a nonce */
 	NEOBFT_PING, /* replica -> sequencer; view: its life; seq: a challenge; digest: struct ping
 		      */
 	NEOBFT_BACKLOG, /* the same, before a PING; seq: the number executed; digest: that PING's */

@@ -176,22 +176,6 @@ on_status(struct neobft *r, const struct message *m, struct outbox *out)
 		neobft_sync_say(r, replica_bit(h->sender), standing.stable, out);
 }
 
-/* It asks its sequencer to number a message of its own, behind which all take a checkpoint. */
-static void
-probe_send(const struct neobft *r, struct outbox *out)
-{
-	const struct source *s = &r->sources[neobft_source(r)];
-	const struct tick echo = {.pulses = s->pulses};
-	struct draft draft = {.type = NEOBFT_PROBE,
-	    .view = s->life,
-	    .digest32 = &echo,
-	    .flags = SEND_FREE,
-	    .proof = PROVEN_BY(PROOF_MAC),
-	    .seq = r->nonce};
-	member_send(
-	    &r->me, replica_bit(r->me.config.replicas_count + neobft_source(r)), &draft, out);
-}
-
 static void
 lag_probe(struct neobft *r, struct outbox *out)
 {
@@ -238,9 +222,7 @@ on_tick(struct neobft *r, struct outbox *out)
 	r->behind = false;
 	if (neobft_speaks(r) && r->voted > r->stable)
 		neobft_sync_say(r, member_others(&r->me), r->stable, out);
-	if ((probes && (r->probe == 0 || r->probe_rank != r->start.rank)) ||
-	    neobft_view_is_doubted(r))
-		probe_send(r, out);
+	neobft_probe_tick(r, probes, out);
 	stuck |= lag_is_overdue(&r->log_lag, &r->me, r->executed, r->proven.seq);
 	/* Others may have dropped what is fetched, for a later one. */
 	if ((!r->moving && (r->stranded || stuck)) || r->fetching.seq != 0)
@@ -292,8 +274,8 @@ fetch_fits(const struct neobft *r, const struct message_header *h)
 	    neobft_sync_on_stable(r, h, out), IGNORED) \
 	ROW(NEOBFT_FETCH, "FETCH", FROM_ANYONE, 0, fetch_fits(r, h), \
 	    neobft_log_on_fetch(r, h, out), IGNORED) \
-	ROW(NEOBFT_PROBE, "PROBE", FROM_SELF, 0, true, disk_lag_on_probe(&r->lag, h->seq), \
-	    IGNORED) \
+	ROW(NEOBFT_PROBE, "PROBE", FROM_ANYONE, 0, neobft_probe_fits(r, m), \
+	    neobft_probe_on_message(r, m, out), IGNORED) \
 	ROW(NEOBFT_PING, "PING", FROM_NOBODY, 0, false, IGNORED, IGNORED) \
 	ROW(NEOBFT_BACKLOG, "BACKLOG", FROM_NOBODY, 0, false, IGNORED, IGNORED) \
 	ROW(NEOBFT_PADDING, "PADDING", FROM_NOBODY, 0, false, IGNORED, IGNORED)

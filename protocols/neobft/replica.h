@@ -2,8 +2,8 @@
 /*
  * The state of a NeoBFT replica. log.c has requests on their way into the log and what is missing,
  * execute.c results, replies and moves of the state, sync.c checkpoints, view.c why a view is left
- * and where the next one begins, begin.c its beginning, remember.c what is on disk. One machine
- * owns all of it, on one core; nothing is allocated after init.
+ * and where the next one begins, begin.c its beginning, probe.c PROBEs, remember.c what is on disk.
+ * One machine owns all of it, on one core; nothing is allocated after init.
  *
  * A replica is bound by what it has said: to the log up to the highest slot that it has answered a
  * client of, or voted for. It binds itself in its view alone, and never again once it has sent a
@@ -137,6 +137,12 @@ struct source {
 	bool doubted;	       /* a TICK of another life was challenged in this tick */
 };
 
+/* The latest TICK of the log's sequencer, whoever has passed it on. */
+struct overheard {
+	uint64_t life;
+	uint64_t pulses;
+};
+
 /* A place of the log: an ORDERED, as it came. */
 struct entry {
 	uint64_t rank;
@@ -242,6 +248,8 @@ struct neobft {
 	uint64_t challenges; /* PINGs sent */
 	uint64_t probe;	     /* the slot of the own PROBE; 0: it has none */
 	uint64_t probe_rank;
+	struct overheard overheard;
+	replica_set relayed;  /* peers that have lately sent a PROBE through this replica */
 	uint64_t former_wish; /* the highest view that a former life may have wished for */
 
 	/* Timers. */
@@ -319,6 +327,12 @@ neobft_is_spare(const struct neobft *r, uint32_t index)
 {
 	uint32_t n = r->me.config.replicas_count;
 	return r->me.config.sequencers_count % (n + 1) == 0 && index % (n + 1) == n;
+}
+
+static inline uint64_t
+neobft_slot_of(const struct neobft *r, uint64_t number)
+{
+	return r->start.seq + (number - r->start.number);
 }
 
 static inline uint64_t
@@ -462,6 +476,24 @@ enum verdict neobft_begin_screen_begun(
 void neobft_begin_on_begun(struct neobft *r, const struct message *m, struct outbox *out);
 /* The log is that of the view that r->begun proves. */
 void neobft_begin_take(struct neobft *r, struct outbox *out);
+
+/* ---- probe.c --------------------------------------------------------------------------- */
+
+/* `recovers`: it is silent, and ready to execute. */
+void neobft_probe_tick(struct neobft *r, bool recovers, struct outbox *out);
+/* Is this ORDERED the PROBE of a replica that is cut off from its sequencer? */
+bool neobft_probe_is_awaited(const struct neobft *r, const struct message *m);
+/* A silent replica has got an ORDERED or a TICK. */
+void neobft_probe_on_stamp(struct neobft *r, const struct message *m);
+/* Somebody's PROBE has entered the log. */
+void neobft_probe_on_logged(
+    struct neobft *r, const struct message *m, uint64_t seq, struct outbox *out);
+/* A sequencer's TICK is newer than all before. */
+void neobft_probe_on_pulse(
+    const struct neobft *r, const struct message_header *h, struct outbox *out);
+/* A peer's PROBE for the sequencer, or an own one that the disk has let through. */
+bool neobft_probe_fits(const struct neobft *r, const struct message *m);
+void neobft_probe_on_message(struct neobft *r, const struct message *m, struct outbox *out);
 
 /* ---- remember.c ------------------------------------------------------------------------ */
 

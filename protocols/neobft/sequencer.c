@@ -73,6 +73,8 @@ struct sequencer {
 	replica_set probe_turns; /* the replicas after the one that got the last, mask */
 	uint64_t probe_ns;	 /* when the next of them gets one */
 	uint64_t probe_number;	 /* of the last one */
+	uint64_t
+	    timeless_ns; /* since when it drops requests for lack of the time; 0: it does not */
 	uint64_t probes_paid_ns; /* when that would be at one per timeout */
 	uint64_t repeats_ns;	 /* when repeats_left is renewed */
 	uint32_t repeats_left;	 /* numbers for requests that are not new */
@@ -345,6 +347,20 @@ probe_order(struct sequencer *s, uint64_t now_ns, struct outbox *out)
 	send_kept(s, s->number, s->everybody, out);
 }
 
+/*
+ * Too few replicas may reach this sequencer to tell it the time. Then it must not pass for sound.
+ * But a replica cannot report before an echo has shown it this life.
+ */
+static bool
+may_echo(struct sequencer *s, const struct event *event)
+{
+	if (s->timeless_ns != 0 &&
+	    neobft_reports_time_is_known(&s->reports, s->config.faults, event))
+		s->timeless_ns = 0;
+	return s->timeless_ns == 0 || event->message->header->view != s->life ||
+	       event->now_ns <= s->timeless_ns + s->config.view_timeout_ns;
+}
+
 /* To all, or in answer to the event's PING or PADDING. */
 static void
 tick(struct sequencer *s, const struct event *event, struct outbox *out)
@@ -352,8 +368,9 @@ tick(struct sequencer *s, const struct event *event, struct outbox *out)
 	s->pulses = event->now_ns > s->pulses ? event->now_ns : s->pulses + 1;
 	struct tick word = {.first = s->first, .pulses = s->pulses};
 	replica_set to = s->everybody;
-	if (event->type == EVENT_MESSAGE) {
+	if (event->type == EVENT_MESSAGE)
 		to = replica_bit(event->message->header->sender);
+	if (event->type == EVENT_MESSAGE && may_echo(s, event)) {
 		word.asker = replica_mark(event->message->header->sender);
 		word.challenge = event->message->header->seq;
 	}
@@ -423,8 +440,10 @@ on_ping(struct sequencer *s, const struct event *event, struct outbox *out)
 static bool
 time_read(struct sequencer *s, const struct event *event, struct outbox *out)
 {
-	if (!neobft_reports_time_is_known(&s->reports, s->config.faults, event))
+	if (!neobft_reports_time_is_known(&s->reports, s->config.faults, event)) {
+		s->timeless_ns = s->timeless_ns != 0 ? s->timeless_ns : event->now_ns | 1;
 		return false;
+	}
 	s->wall_us = RULE(NEOBFT_CLOCK_TRUSTED) ? neobft_reports_time_us(&s->reports, event)
 						: event->wall_us;
 	bool ahead = event->wall_us > s->wall_us;

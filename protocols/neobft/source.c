@@ -142,6 +142,7 @@ neobft_source_on_tick(struct neobft *r, const struct message_header *h, struct o
 			s->gaps.ended_ns = r->me.now_ns;
 		leniency_gaps_note(&r->leniency, &s->gaps, &r->me, s->heard_ns);
 		s->heard_ns = r->me.now_ns;
+		neobft_probe_on_pulse(r, h, out);
 	}
 }
 

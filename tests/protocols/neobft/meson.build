@@ -16,7 +16,7 @@ protocol_mutants += {
 test('neobft_faults', executable('neobft_faults', 'scenarios.c', kwargs: sim_build),
   suite: ['unit', 'simulated'], timeout: 900, env: untouched)
 foreach name : ['unvoted', 'pause_late', 'no_room', 'no_room_late', 'late_client',
-  'bursty_pings', 'forwarded_status']
+  'bursty_pings', 'forwarded_status', 'overlooked']
   test('neobft_' + name, sim_here, args: ['--replay', files(name + '.schedule')],
     suite: ['sim', 'simulated'], timeout: 300, env: untouched)
 endforeach

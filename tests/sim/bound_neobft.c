@@ -243,6 +243,21 @@ snapshot_judge(struct sim_node *node, const struct neobft *r, bool opened)
 }
 
 /* Adopting a beginning discards the log, so whoever does it first must have the state. */
+/* A leader that chooses the log for all cannot tell a withheld VIEW-CHANGE from a slow one. */
+static void
+choice_allow(struct sim_node *node, const struct neobft *r)
+{
+	if (r->active || r->offered.present || r->quorum_ns == 0 ||
+	    neobft_leader(r) != node->index || !neobft_leader_chooses_rank(r))
+		return;
+	replica_set missing = 0;
+	for (uint32_t i = 0; i < r->me.config.replicas_count; i++) {
+		if (r->peers[i].stand.view != r->me.view && node->sim->nodes[i].up)
+			missing |= replica_bit(i);
+	}
+	state_awaited_for(node, missing & node->sim->liars, (1U << r->backoff.doublings) / 2);
+}
+
 void
 state_neobft(struct sim_node *node, uint16_t instance, bool opened)
 {
@@ -263,6 +278,8 @@ state_neobft(struct sim_node *node, uint16_t instance, bool opened)
 	novelty_gauge("unstable checkpoints", unstable, NEOBFT_UNSTABLE_MAX);
 	if (node->sim->config->search)
 		stable_judge(node, r);
+	if (node->sim->config->search && !opened)
+		choice_allow(node, r);
 	if (node->sim->config->search && r->starting && r->offered.present &&
 	    r->next.head.start.rank <= r->start.rank)
 		stands_judge(node, r);

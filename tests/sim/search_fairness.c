@@ -308,6 +308,87 @@ slow_sole_leader_add(struct drawer *d)
 	add(d, (struct fault){.kind = FAULT_FULL_LOAD, .from = leader, .amount = 2});
 }
 
+static replica_set
+several_of(struct drawer *d, replica_set mask, uint32_t count)
+{
+	replica_set some = 0;
+	for (uint32_t i = 0; i < count; i++)
+		some |= one_of(d, mask & ~some);
+	return some;
+}
+
+/* Lets the cluster settle at full load, on a network so slow that timeouts cost few events. */
+static void
+load_begin(struct drawer *d)
+{
+	link_add(d, FAULT_SLOW, d->all, d->all, d->timeout_ns / PICK(&d->random, 8, 16, 32));
+	add(d, (struct fault){.kind = FAULT_FULL_LOAD, .amount = 1});
+	step_now(d, STEPS_COUNT);
+}
+
+/* f replicas lose their long frames, and can take turns at leading, for the others are distant. */
+static void
+rivals_degrade(struct drawer *d)
+{
+	replica_set rivals = several_of(d, d->replicas, d->model->faults);
+	replica_set healthy = d->replicas & ~rivals;
+	uint64_t size = 2 * sizeof(struct message_header) + below(d, 192);
+	search_earlier_faults_end(d);
+	link_add(d, FAULT_LEADER, rivals, rivals, 0);
+	step_now(d, STEPS_COUNT);
+	load_begin(d);
+	for (; rivals != 0; rivals &= rivals - 1)
+		lasting_add(d, (struct fault){.kind = FAULT_BLACK_HOLE,
+				   .from = rivals & -rivals,
+				   .to = d->all,
+				   .amount = size});
+	link_add(d, FAULT_SLOW, healthy, healthy, PICK(&d->random, 2, 6, 12) * d->timeout_ns / 8);
+	add(d, (struct fault){.kind = FAULT_FULL_LOAD, .amount = 1});
+}
+
+/* The leader keeps one link, over which it answers sooner than a replica that the quorum needs. */
+static void
+leader_partition(struct drawer *d)
+{
+	replica_set leader = one_of(d, d->replicas);
+	replica_set neighbour = one_of(d, d->replicas & ~leader);
+	replica_set others = d->replicas & ~leader & ~neighbour;
+	replica_set slow = one_of(d, others);
+	replica_set dead = several_of(d, others & ~slow, d->model->faults - 1);
+	uint64_t amount = PICK(&d->random, 2, 3, 4) * d->timeout_ns;
+	search_earlier_faults_end(d);
+	link_add(d, FAULT_LEADER, leader, leader, 0);
+	step_now(d, STEPS_COUNT);
+	if (dead != 0)
+		lasting_add(d, (struct fault){.kind = FAULT_CRASH, .from = dead});
+	if (d->model->durable && chance(d, 50))
+		link_add(d, FAULT_SLOW_DISK, slow, 0, amount);
+	else
+		link_add(d, FAULT_SLOW, slow, d->replicas, amount);
+	load_begin(d);
+	struct fault cut = {.kind = FAULT_PARTITION, .from = leader, .to = others};
+	lasting_add(d, cut);
+	cut.to = neighbour;
+	cut.end_ns = 1 + below(d, 4 * d->timeout_ns);
+	add(d, cut);
+	add(d, (struct fault){.kind = FAULT_FULL_LOAD, .amount = 1});
+	/* If it still leads, those that it does not reach would lag for good. */
+	lasting_add(d, (struct fault){.kind = FAULT_CRASH, .from = leader});
+}
+
+/* A sequencer serves all but one replica, and that one has to recover. */
+static void
+sequencer_overlook(struct drawer *d)
+{
+	replica_set victim = one_of(d, d->replicas);
+	search_earlier_faults_end(d);
+	step_now(d, STEPS_COUNT);
+	lasting_add(d, (struct fault){.kind = chance(d, 50) ? FAULT_ONE_WAY : FAULT_PARTITION,
+			   .from = one_of(d, d->sequencers),
+			   .to = victim});
+	add(d, (struct fault){.kind = FAULT_AMNESIA, .from = victim, .end_ns = d->model->delay_ns});
+}
+
 static void
 hindrances_add(struct drawer *d, bool liars_go_on)
 {
@@ -387,6 +468,13 @@ search_fairness_ending(struct drawer *d, bool liars_go_on)
 	if (d->sequencers != 0 && !d->model->byzantine && d->model->durable &&
 	    d->sim->options.clients <= FEW_CLIENTS && chance(d, 10))
 		slow_sole_leader_add(d);
+	else if (d->liars == 0 && d->model->faults > 1 && chance(d, 15))
+		rivals_degrade(d);
+	else if (d->liars == 0 && chance(d, d->model->faults > 1 ? 20 : 3))
+		leader_partition(d);
+	else if (d->liars == 0 && set_count(d->sequencers) > 1 && d->model->byzantine &&
+		 chance(d, 8))
+		sequencer_overlook(d);
 	else
 		hindrances_add(d, liars_go_on);
 }

@@ -307,14 +307,10 @@ arrive(struct sim *sim)
 	uint32_t inbox_max = sim->around.inbox_max;
 	if (a.yields)
 		inbox_max = (inbox_max != 0 ? inbox_max : SIM_INBOX_MAX) / 2;
-	if (inbox_max == 0 || unit_of(node, a.packet)->inbox_count < inbox_max) {
+	if (inbox_max != 0 && unit_of(node, a.packet)->inbox_count >= inbox_max)
+		sim_service_overflow(sim, &a);
+	else
 		node_receive(node, a.packet);
-		return;
-	}
-	bool of_client = a.from >= sim->replicas_count &&
-			 a.from < sim->replicas_count + sim->clients_count && !a.yields;
-	sim->service.overflowed |= of_client && sim->now_ns > sim->around.horizon_ns;
-	packet_release(a.packet);
 }
 
 bool

@@ -515,6 +515,8 @@ uint64_t sim_next_ns(const struct sim *sim);
 bool sim_event(struct sim *sim, uint64_t until_ns);
 /* Judges the bound on the time without service; called before each event. */
 void sim_service_follow(struct sim *sim);
+/* Drops a datagram that finds its receive queue full. */
+void sim_service_overflow(struct sim *sim, const struct arrival *a);
 uint64_t sim_answers_count(const struct sim *sim);
 /* That bound in view timeouts, with so many faulty nodes and timeouts that have not grown. */
 uint64_t sim_service_timeouts(uint32_t faulty);

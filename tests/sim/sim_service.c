@@ -160,6 +160,15 @@ broken_view_follow(struct sim *sim)
 		s->broken_ns = sim->now_ns - sim->around.horizon_ns;
 }
 
+void
+sim_service_overflow(struct sim *sim, const struct arrival *a)
+{
+	bool of_client = a->from >= sim->replicas_count &&
+			 a->from < sim->replicas_count + sim->clients_count && !a->yields;
+	sim->service.overflowed |= of_client && sim->now_ns > sim->around.horizon_ns;
+	packet_release(a->packet);
+}
+
 /*
  * A search heals while all clients wait. If they retry together and a shrunk pool takes only a few
  * requests, they are served in turns, one for each retry. A shrunk receive queue that loses part of

@@ -21,7 +21,7 @@ options_draw(struct sim_config *c, struct random *r)
 	bool huge = c->value_size_max == VALUE_HUGE_SIZE;
 	uint32_t faults = PICK(r, 1, 1, 1, 1, 2);
 	uint32_t instances = PICK(r, 1, 1, 1, 1, 2, 3);
-	if ((c->protocol.protocol->flags & PROTOCOL_SINGLE) == 0 &&
+	if ((c->protocol.protocol->flags & PROTOCOL_SINGLE) == 0 && c->drawn &&
 	    !options_given(o, OPTION_REPLICAS))
 		option_set(o, OPTION_FAULTS, &o->faults, huge ? 1 : faults);
 	if (c->protocol.instances && !o->tentative && !o->lanes)

@@ -125,9 +125,9 @@ vitals_disk_is_slow(const struct vitals *v)
 	return v->disk_ns > v->me->config.view_timeout_ns / SLOW_PART;
 }
 
-/* The complement of the time in which these peers complete a durable majority; 0: too few. */
+/* The complement of the time in which these peers make `count` durable copies; 0: too few. */
 static uint64_t
-majority_speed(const struct vitals *v, replica_set peers)
+speed_of(const struct vitals *v, replica_set peers, uint32_t count)
 {
 	const struct member *me = v->me;
 	uint64_t speeds[BFT_REPLICAS_MAX] = {0}; /* complements of latencies */
@@ -138,7 +138,7 @@ majority_speed(const struct vitals *v, replica_set peers)
 		speeds[set_first(peers)] = ~(trip_ns + peer->disk_ns);
 	}
 	speeds[me->config.self] = UINT64_MAX;
-	return progress_reached(me, speeds, me->quorum, 0);
+	return progress_reached(me, speeds, count, 0);
 }
 
 uint64_t
@@ -153,7 +153,7 @@ vitals_latency_ns(const struct vitals *v)
 		    vitals_alive_ns(v, peer->answered_ns) + mute_ns > v->me->now_ns)
 			voters |= replica_bit(i);
 	}
-	uint64_t speed = majority_speed(v, voters);
+	uint64_t speed = speed_of(v, voters, v->me->quorum);
 	return speed == 0 ? 0 : ~speed + v->disk_ns;
 }
 
@@ -168,7 +168,9 @@ vitals_others_ns(const struct vitals *v, replica_set excluded, enum vitals_other
 		    (which == VITALS_FIT || !peer->abstains))
 			others |= replica_bit(i);
 	}
-	uint64_t speed = majority_speed(v, others & ~excluded);
+	others &= ~excluded;
+	uint32_t all = set_count(others | replica_bit(v->me->config.self));
+	uint64_t speed = speed_of(v, others, max_u32(v->me->quorum, which == VITALS_FIT ? 0 : all));
 	return speed == 0 ? 0 : ~speed;
 }
 

@@ -20,8 +20,8 @@ enum vitals_kind {
 };
 
 enum vitals_others {
-	VITALS_FIT,    /* those that could lead */
-	VITALS_VOTERS, /* laggards, too */
+	VITALS_FIT,    /* a majority of those that could lead */
+	VITALS_VOTERS, /* all that could vote, laggards too */
 };
 
 /* The body of a probe. */
@@ -105,7 +105,7 @@ bool vitals_disk_hangs(const struct vitals *v);
 uint64_t vitals_mute_ns(const struct vitals *v, uint32_t replica);
 /* How long a write here and a durable answer of a majority take; 0: no majority answers probes. */
 uint64_t vitals_latency_ns(const struct vitals *v);
-/* How long a majority's answer takes if only such peers count, and none of `excluded`; or 0. */
+/* How long the answers of these take, without `excluded`; 0: they are no majority. */
 uint64_t vitals_others_ns(const struct vitals *v, replica_set excluded, enum vitals_others which);
 /* Has `replica` long ignored probes that a majority answers? Only time after `since_ns` counts. */
 bool vitals_is_deaf(const struct vitals *v, uint32_t replica, uint64_t since_ns);

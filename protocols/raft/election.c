@@ -10,7 +10,7 @@ enum {
 	LATE_PART = 4,		   /* of the timeout: pre-votes that take longer are late */
 	PRE_VOTE_TIMEOUTS = 16,	   /* the longest that a pre-vote counts */
 	DEPOSED_TIMEOUTS = 4,	   /* in which a leader that was given up gets no pre-vote */
-	DEPOSED_MEMORY = 256,	   /* timeouts after which the next such leader is another matter */
+	CALM_TIMEOUTS = 64,	   /* of service under one leader, which clear the suspects */
 	RELAY_TIMEOUTS = 3,	   /* in which a lost relay is repeated, also through others */
 };
 
@@ -32,20 +32,45 @@ become_follower(struct raft *r)
 	r->role = RAFT_FOLLOWER;
 }
 
-/* Those given up shortly before the present leader. Up to f faulty ones could take turns. */
+/* The leaders that were given up since one last served for long. */
+static replica_set
+suspects(const struct raft *r)
+{
+	return r->deposed_ns > r->calm_ns ? r->deposed : 0;
+}
+
+/*
+ * Up to f faulty replicas could take turns with the present leader. Those that were given up before
+ * its own last turn are not among them.
+ */
 static replica_set
 predecessors(const struct raft *r)
 {
-	replica_set earlier =
-	    raft_deposed(r, DEPOSED_MEMORY * r->me.config.view_timeout_ns) & ~raft_leader_bit(r);
-	return set_count(earlier) < r->me.config.replicas_count - r->me.quorum ? earlier : 0;
+	replica_set later = 0;
+	for (replica_set left = suspects(r); left != 0; left &= left - 1) {
+		if (r->given_up_ns[set_first(left)] > r->given_up_ns[r->leader])
+			later |= left & -left;
+	}
+	return set_count(later) < r->me.config.replicas_count - r->me.quorum ? later : 0;
 }
 
-/* They get no pre-vote, so that slower replicas have their turn. */
+/*
+ * A replica may answer probes quickly, and yet be unable to lead, or refuse its vote. So while
+ * there are suspects, the majority that works may need the slowest of the others.
+ */
+static uint64_t
+slowest_voter_ns(const struct raft *r)
+{
+	return suspects(r) != 0 ? vitals_others_ns(&r->vitals, suspects(r), VITALS_VOTERS) : 0;
+}
+
+/* Suspects get no pre-vote until all others could have had an election. */
 static replica_set
 shunned(const struct raft *r)
 {
-	uint64_t span_ns = DEPOSED_TIMEOUTS * r->timeout_ns;
+	uint64_t slowest_ns =
+	    r->me.config.view_timeout_ns + LATENCIES_PER_TIMEOUT * slowest_voter_ns(r);
+	uint64_t span_ns = DEPOSED_TIMEOUTS * max_u64(r->timeout_ns, slowest_ns);
 	bool begins = r->following.unheard && r->me.now_ns - r->following.trusted_ns < span_ns;
 	return raft_deposed(r, span_ns) | (begins ? predecessors(r) : 0);
 }
@@ -58,7 +83,8 @@ term_begin(struct raft *r, uint64_t term)
 	/* It has the longest log, and may be the quickest to win again. */
 	if (r->following.unheard) {
 		r->deposed = raft_leader_bit(r) | predecessors(r);
-		r->deposed_ns = r->me.now_ns;
+		r->deposed_ns = r->given_up_ns[r->leader] = r->me.now_ns;
+		r->deposed_index = r->log.committed;
 	}
 	r->me.view = term;
 	r->voted_for = RAFT_NOBODY;
@@ -246,6 +272,15 @@ leader_is_deaf(const struct raft *r, uint64_t latency_ns)
 	       RULE(RAFT_NO_CHECK_QUORUM);
 }
 
+static bool
+is_calm(const struct raft *r)
+{
+	uint64_t timeout_ns = r->me.config.view_timeout_ns;
+	return r->leader != RAFT_NOBODY && !r->following.unheard &&
+	       r->me.now_ns - r->following.since_ns > CALM_TIMEOUTS * timeout_ns &&
+	       r->log.committed > r->deposed_index && raft_starved_ns(r) <= timeout_ns;
+}
+
 /*
  * Raft needs a timeout well above the time of a broadcast (3.9). Each new term doubles it, but only
  * as far as the measured network and disks explain, so it is short again after an outage.
@@ -260,9 +295,7 @@ raft_election_tick(struct raft *r, struct outbox *out)
 	 * But it may have recovered, so waiting for them is the last resort.
 	 */
 	bool last_resort = r->backoff.doublings == BACKOFF_DOUBLINGS_MAX;
-	uint64_t voters_ns =
-	    last_resort ? vitals_others_ns(&r->vitals, raft_deposed(r, TIME_NEVER), VITALS_VOTERS)
-			: 0;
+	uint64_t voters_ns = last_resort ? slowest_voter_ns(r) : 0;
 	uint64_t most_ns =
 	    r->me.config.view_timeout_ns + LATENCIES_PER_TIMEOUT * max_u64(latency_ns, voters_ns);
 	r->timeout_ns = min_u64(backoff_timeout_ns(&r->backoff, &r->me), most_ns);
@@ -292,6 +325,8 @@ raft_election_tick(struct raft *r, struct outbox *out)
 	/* A deaf leader cannot learn that the disks are fast again, so its check-quorum is late. */
 	r->following.unheard =
 	    r->leader != RAFT_NOBODY && r->role != RAFT_LEADER && leader_is_deaf(r, latency_ns);
+	if (is_calm(r))
+		r->calm_ns = r->me.now_ns;
 	if (r->backoff.doublings > 0 || r->following.unheard || r->following.probed ||
 	    raft_starved_ns(r) > r->me.config.view_timeout_ns)
 		vitals_ask(&r->vitals, out);
@@ -324,13 +359,14 @@ campaign(struct raft *r, enum raft_role role, struct outbox *out)
 
 /*
  * Pre-votes that were held up may reach all rivals at once, which undoes their random timeouts. So
- * in a term without a leader, a replica that wins them late first waits for a new random time.
+ * with no leader, or one that it has given up, a replica that wins them late first waits for a new
+ * random time.
  */
 static void
 pre_vote_won(struct raft *r, struct outbox *out)
 {
 	bool late = r->me.now_ns - r->campaign_ns > r->me.config.view_timeout_ns / LATE_PART;
-	if (!late || r->leader != RAFT_NOBODY) {
+	if (!late || (r->leader != RAFT_NOBODY && !r->following.unheard)) {
 		campaign(r, RAFT_CANDIDATE, out);
 	} else if (!r->hesitates) {
 		r->hesitates = true;

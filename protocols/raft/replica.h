@@ -94,10 +94,12 @@ struct raft {
 	replica_set
 	    supporters; /* mask of pre-voters; at a leader, of those heard since `heard_ns` */
 	struct backoff backoff;
-	replica_set deposed; /* the last leaders that this replica has given up, up to f, ... */
-	uint64_t deposed_ns; /* ... and when the latest was; 0: none */
-	uint16_t followed;   /* the leader that was heard last, ... */
-	uint64_t starved_ns; /* ... and raft_starved_ns() at that time */
+	replica_set deposed;	/* the last leaders that this replica has given up, up to f, ... */
+	uint64_t deposed_ns;	/* ... and when the latest was; 0: none */
+	uint64_t deposed_index; /* the commit index then */
+	uint64_t calm_ns;	/* when a leader had last served for long */
+	uint16_t followed;	/* the leader that was heard last, ... */
+	uint64_t starved_ns;	/* ... and raft_starved_ns() at that time */
 	uint64_t tick;
 	uint64_t tick_ns; /* when the next one is due; 0: the journal is being replayed */
 
@@ -116,6 +118,7 @@ struct raft {
 	struct raft_leading leading;
 	struct raft_stalls stalls;
 	struct vitals vitals;
+	uint64_t given_up_ns[BFT_REPLICAS_MAX]; /* each one's last `deposed_ns` */
 	union apply_bookmark bookmark;
 };
 

@@ -105,6 +105,13 @@ struct ping {
 	uint32_t slots_count;
 };
 
+/* Of a PROBE. */
+struct probe_echo {
+	uint64_t sequencer; /* if it is to be relayed: the one that its MAC is for */
+	uint64_t pulses;    /* of the last TICK received */
+	uint64_t reserved[2];
+};
+
 /* Of an ORDERED without a request. */
 struct probe {
 	uint64_t replica;
@@ -114,6 +121,7 @@ struct probe {
 static_assert(sizeof(struct standing) == 32 && sizeof(struct leaving) == 32, "digests");
 static_assert(sizeof(struct offer) == 32 && sizeof(struct tick) == 32, "digests");
 static_assert(sizeof(struct probe) == 32 && sizeof(struct ping) == 32, "digests");
+static_assert(sizeof(struct probe_echo) == 32, "a digest");
 
 /* What a view begins with: a slot without a request, and the state there. */
 struct start {

@@ -42,7 +42,10 @@ static void
 probe_send(const struct neobft *r, bool direct, struct outbox *out)
 {
 	const struct source *s = &r->sources[neobft_source(r)];
-	const struct tick echo = {.pulses = direct ? s->pulses : r->overheard.pulses};
+	const struct probe_echo echo = {
+	    .sequencer = direct ? 0 : neobft_source(r),
+	    .pulses = direct ? s->pulses : r->overheard.pulses,
+	};
 	struct draft draft = {.type = NEOBFT_PROBE,
 	    .view = direct ? s->life : r->overheard.life,
 	    .digest32 = &echo,
@@ -59,6 +62,9 @@ neobft_probe_tick(struct neobft *r, bool recovers, struct outbox *out)
 	bool detours = needed && is_cut_off(r) && r->tick % DETOUR_TICKS == 0;
 	if (needed || neobft_view_is_doubted(r))
 		probe_send(r, !detours, out);
+	/* Its number may have come after the checkpoint that covers it. */
+	if (recovers && !r->stranded && !r->tail)
+		neobft_sync_recover(r, out);
 	if (r->tick % RELAY_TICKS == 0)
 		r->relayed = 0;
 }
@@ -86,12 +92,13 @@ is_of_log(const struct neobft *r, const struct message_header *h)
 	return h->view == r->start.life && replica_bit(h->sender) == source_bit(r);
 }
 
-/* Such a replica follows by state transfers, so the slot may be outside its log. */
+/* A state transfer may have overtaken it, so the slot may be outside the log. */
 bool
 neobft_probe_is_awaited(const struct neobft *r, const struct message *m)
 {
 	const struct message_header *h = m->header;
-	return is_cut_off(r) && is_of_log(r, h) && h->seq > r->start.number && is_own(r, m);
+	return r->silent && r->active && is_of_log(r, h) && h->seq > r->start.number &&
+	       is_own(r, m);
 }
 
 void
@@ -130,9 +137,10 @@ neobft_probe_fits(const struct neobft *r, const struct message *m)
 void
 neobft_probe_on_message(struct neobft *r, const struct message *m, struct outbox *out)
 {
+	const struct probe_echo *echo = (const void *)m->header->digest;
 	if (m->own) {
 		disk_lag_on_probe(&r->lag, m->header->seq);
-	} else if (r->active) {
+	} else if (r->active && echo->sequencer == neobft_source(r)) {
 		r->relayed |= replica_bit(m->header->sender);
 		relay(source_bit(r), m->header, out);
 	}

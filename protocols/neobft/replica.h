@@ -435,6 +435,8 @@ void neobft_sync_vote(struct neobft *r, const struct vote *vote, struct outbox *
 void neobft_sync_on_message(struct neobft *r, const struct message_header *h, struct outbox *out);
 void neobft_sync_on_stable(struct neobft *r, const struct message_header *h, struct outbox *out);
 void neobft_sync_settle(struct neobft *r, struct outbox *out);
+/* Ends the silence, if a stable checkpoint covers the own PROBE. */
+void neobft_sync_recover(struct neobft *r, struct outbox *out);
 /* The own votes above `seq` in this log, and what is known to be stable there. */
 void neobft_sync_say(const struct neobft *r, replica_set to, uint64_t seq, struct outbox *out);
 /* Call before a fetch. True: the own log goes first. */

@@ -510,7 +510,7 @@ request_admit(struct sequencer *s, const struct message_header *h, uint64_t now_
 static void
 on_probe(struct sequencer *s, const struct message_header *h)
 {
-	struct tick echo;
+	struct probe_echo echo;
 	memcpy(&echo, h->digest, sizeof(echo));
 	uint64_t pulses = h->view == s->life ? echo.pulses : 0;
 	if (set_has(s->probing, h->sender) && pulses < s->echoes[h->sender])

@@ -202,8 +202,8 @@ neobft_sync_taken(struct neobft *r, uint64_t seq, const uint8_t *state32, struct
  * that got its number later than the own PROBE; and q replicas have voted since then, in this view,
  * so it cannot have confirmed a later one (docs/protocols/neobft.md).
  */
-static void
-recover_look(struct neobft *r, struct outbox *out)
+void
+neobft_sync_recover(struct neobft *r, struct outbox *out)
 {
 	if (!r->silent || r->probe == 0 || r->probe_rank != r->start.rank || r->stable < r->probe)
 		return;
@@ -267,7 +267,7 @@ neobft_sync_settle(struct neobft *r, struct outbox *out)
 	struct delivery *d = outbox_deliver(out);
 	d->kind = DELIVERY_STABLE;
 	d->seq = proven->seq;
-	recover_look(r, out);
+	neobft_sync_recover(r, out);
 	neobft_log_advance(r);
 }
 

@@ -326,24 +326,56 @@ load_begin(struct drawer *d)
 	step_now(d, STEPS_COUNT);
 }
 
-/* f replicas lose their long frames, and can take turns at leading, for the others are distant. */
+/* The healthy majority is slower than the faulty replicas: all of it, or only one member. */
+static void
+healthy_slow_down(struct drawer *d, replica_set healthy)
+{
+	/* A crowd would miss the deadline by the round trips alone. */
+	if (d->sim->options.clients > FEW_CLIENTS || chance(d, 30)) {
+		uint64_t amount = PICK(&d->random, 2, 6, 12) * d->timeout_ns / 8;
+		link_add(d, FAULT_SLOW, healthy, healthy, amount);
+		return;
+	}
+	replica_set distant = one_of(d, healthy);
+	uint64_t amount = PICK(&d->random, 1, 4, 4, 12) * d->timeout_ns;
+	link_add(d, FAULT_SLOW, distant, d->replicas, amount);
+	link_add(d, FAULT_SLOW, d->replicas, distant, amount);
+}
+
+/*
+ * f replicas answer short messages at once, but their long frames miss the others, and some lack
+ * links. So they have the longest logs, and can take turns at leading or refuse their votes.
+ */
 static void
 rivals_degrade(struct drawer *d)
 {
 	replica_set rivals = several_of(d, d->replicas, d->model->faults);
 	replica_set healthy = d->replicas & ~rivals;
+	replica_set leader = one_of(d, rivals);
 	uint64_t size = 2 * sizeof(struct message_header) + below(d, 192);
 	search_earlier_faults_end(d);
-	link_add(d, FAULT_LEADER, rivals, rivals, 0);
+	link_add(d, FAULT_LEADER, leader, leader, 0);
 	step_now(d, STEPS_COUNT);
 	load_begin(d);
-	for (; rivals != 0; rivals &= rivals - 1)
-		lasting_add(d, (struct fault){.kind = FAULT_BLACK_HOLE,
-				   .from = rivals & -rivals,
-				   .to = d->all,
-				   .amount = size});
-	link_add(d, FAULT_SLOW, healthy, healthy, PICK(&d->random, 2, 6, 12) * d->timeout_ns / 8);
+	healthy_slow_down(d, healthy);
+	for (replica_set left = rivals; left != 0; left &= left - 1) {
+		struct fault f = {.kind = FAULT_BLACK_HOLE, .from = left & -left, .amount = size};
+		f.to = chance(d, 50) ? d->all : healthy;
+		if (f.from != leader && chance(d, 35))
+			f = (struct fault){.kind = FAULT_PARTITION,
+			    .from = f.from,
+			    .to = healthy & ~one_of(d, healthy)};
+		lasting_add(d, f);
+	}
+	add(d, (struct fault){.kind = FAULT_LOAD, .amount = 1});
+	step_now(d, STEPS_COUNT);
+	d->step.lag_ns = below(d, d->timeout_ns);
+	lasting_add(d,
+	    (struct fault){.kind = FAULT_BLACK_HOLE, .from = leader, .to = rivals, .amount = size});
 	add(d, (struct fault){.kind = FAULT_FULL_LOAD, .amount = 1});
+	/* If one of them serves, those that it does not reach would lag for good. */
+	for (; rivals != 0; rivals &= rivals - 1)
+		lasting_add(d, (struct fault){.kind = FAULT_CRASH, .from = rivals & -rivals});
 }
 
 /* The leader keeps one link, over which it answers sooner than a replica that the quorum needs. */
@@ -376,16 +408,19 @@ leader_partition(struct drawer *d)
 	lasting_add(d, (struct fault){.kind = FAULT_CRASH, .from = leader});
 }
 
-/* A sequencer serves all but one replica, and that one has to recover. */
+/* A sequencer serves all but one replica, or that one late, and it has to recover. */
 static void
 sequencer_overlook(struct drawer *d)
 {
 	replica_set victim = one_of(d, d->replicas);
 	search_earlier_faults_end(d);
 	step_now(d, STEPS_COUNT);
-	lasting_add(d, (struct fault){.kind = chance(d, 50) ? FAULT_ONE_WAY : FAULT_PARTITION,
-			   .from = one_of(d, d->sequencers),
-			   .to = victim});
+	struct fault f = {.kind = PICK(&d->random, FAULT_ONE_WAY, FAULT_PARTITION, FAULT_SLOW),
+	    .from = one_of(d, d->sequencers),
+	    .to = victim};
+	if (f.kind == FAULT_SLOW)
+		f.amount = PICK(&d->random, 1, 2, 8) * d->timeout_ns / 4;
+	lasting_add(d, f);
 	add(d, (struct fault){.kind = FAULT_AMNESIA, .from = victim, .end_ns = d->model->delay_ns});
 }
 

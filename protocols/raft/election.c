@@ -272,11 +272,14 @@ leader_is_deaf(const struct raft *r, uint64_t latency_ns)
 	       RULE(RAFT_NO_CHECK_QUORUM);
 }
 
+/* Each term excuses a request that waits behind others, so one from before must have been served.
+ */
 static bool
 is_calm(const struct raft *r)
 {
 	uint64_t timeout_ns = r->me.config.view_timeout_ns;
-	return r->leader != RAFT_NOBODY && !r->following.unheard &&
+	bool overdue = r->requests.pool.count > 0 && r->requests.head_ns <= r->following.since_ns;
+	return r->leader != RAFT_NOBODY && !r->following.unheard && !overdue &&
 	       r->me.now_ns - r->following.since_ns > CALM_TIMEOUTS * timeout_ns &&
 	       r->log.committed > r->deposed_index && raft_starved_ns(r) <= timeout_ns;
 }

@@ -56,6 +56,19 @@ init(void *self, const struct protocol_config *config)
 
 /* ---- Clients and the state machine --------------------------------------------------------- */
 
+/*
+ * A crowd's retries would pile up until a link's next burst, and overflow the leader's queue along
+ * with the replies that it needs. The tick still repeats the oldest request.
+ */
+static bool
+relay_piles_up(const struct raft *r, const struct message_header *h)
+{
+	if (r->vitals.gap_ns == 0 || r->backoff.doublings == 0)
+		return false;
+	const struct message_header *pending = requests_pending(&r->requests, h->sender);
+	return pending != NULL && pending->seq == h->seq;
+}
+
 static void
 on_request(struct raft *r, const struct message *m, struct outbox *out)
 {
@@ -63,7 +76,8 @@ on_request(struct raft *r, const struct message *m, struct outbox *out)
 	if (m->header->type == BFT_READ)
 		raft_on_read(r, m);
 	else
-		requests_take(&r->requests, m, raft_leader_bit(r), out);
+		requests_take(
+		    &r->requests, m, relay_piles_up(r, m->header) ? 0 : raft_leader_bit(r), out);
 }
 
 /* Replies tell clients the leader: see cft_elected_client. */

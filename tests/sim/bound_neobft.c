@@ -24,7 +24,10 @@ follow_neobft(struct sim_node *node)
 		*votes_word(&o->votes, about(0, ABOUT_ABANDONED, 0, r->made.rank)) = r->made_from;
 	uint64_t from = *votes_word(&o->votes, about(0, ABOUT_ABANDONED, 0, r->start.rank));
 	bool bypassed = from != 0 && from < before;
-	for (uint64_t rank = before + !bypassed; rank < r->start.rank; rank++) {
+	/* The bypassed view may in turn have bypassed the one that the others continue. */
+	uint64_t parent = *votes_word(&o->votes, about(0, ABOUT_ABANDONED, 0, before));
+	uint64_t first = bypassed && parent != 0 && parent < from ? from : before + !bypassed;
+	for (uint64_t rank = first; rank < r->start.rank; rank++) {
 		uint64_t missed = *votes_word(&o->votes, about(0, ABOUT_BEGUN, 0, rank));
 		if (missed == 0)
 			continue;

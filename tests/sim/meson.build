@@ -283,7 +283,7 @@ foreach run : [
 endforeach
 
 foreach rule, run : get_option('b_sanitize') != 'none' ? {} : {
-  'RAFT_READS_PAST_SIBLINGS': ['linearizability: ', '-m', 'raft', '--read-only'],
+  'RAFT_READS_PAST_SIBLINGS': ['linearizability: ', '-m', 'raft', '--read-only', '--first', '1600'],
   'MYSTICETI_SIBLINGS_UNCALLED': ['service: ', '-m', 'mysticeti', '--faults', 'swarm'],
 }
   test('sim_' + rule.to_lower(), find_program('caught.sh'),

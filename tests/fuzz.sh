@@ -102,7 +102,7 @@ for target in "${targets[@]}"; do
 	shares=$((shares + $(shares_of "$target")))
 done
 executions=0
-findings=0
+findings=()
 mkdir -p "$build/findings"
 for target in "${targets[@]}"; do
 	mkdir -p "$build/corpus/$target"
@@ -122,9 +122,12 @@ for target in "${targets[@]}"; do
 		printf '%-14s %10d executions\n' "$target" "$count"
 		continue
 	fi
-	findings=$((findings + 1))
+	# A remote log may keep only its end, and the file of the input is then out of reach.
+	findings+=("$target: $(grep -a -m 1 -E 'check failed|runtime error|ERROR' "$log" || true)
+$(grep -a '^Base64: ' "$log" || true)")
 	printf '%-14s %10d executions, FINDING (exit status %d)\n' "$target" "$count" "$status"
 	tail -n 60 "$log"
 done
-echo "fuzz: $executions executions over ${#targets[@]} targets, $findings findings"
-((findings == 0))
+((${#findings[@]} == 0)) || printf 'FINDING in %s\n' "${findings[@]}"
+echo "fuzz: $executions executions over ${#targets[@]} targets, ${#findings[@]} findings"
+((${#findings[@]} == 0))

@@ -94,6 +94,12 @@ LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t size)
 	uint32_t op_size = op_make(bytes, size, op);
 	check(state_open(&state, &region) == 0 && kv_store_open(&store, &options, &state) == 0);
 	app_kv.time_set(&store, 1000000);
+	/* Any list that may write records its version in the header, even if it is then undone. */
+	uint8_t write[64];
+	struct command_argument key = word("none");
+	uint32_t write_size =
+	    commands_append(write, commands_begin(write, 0), sizeof(write), COMMAND_DEL, &key, 1);
+	check(!run_once(&store, write, write_size, &first));
 	state_mark(&state, 1);
 	bool limited = run_once(&store, op, op_size, &first);
 	uint8_t *after = fuzz_copy(state.base, state.size);

@@ -199,6 +199,7 @@ static __attribute__((cold, noinline)) void
 reply_again(struct neobft *r, const struct result *result, struct outbox *out)
 {
 	struct retry *first = &r->retries[result->client];
+	r->rest_ns = 0;
 	if (first->seq == 0 || first->timestamp != result->timestamp)
 		*first = (struct retry){.timestamp = result->timestamp, .seq = r->delivered};
 	reply(r, result, first->seq > r->stable, out);

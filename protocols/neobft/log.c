@@ -9,7 +9,11 @@
 #include "protocols/common/outlines.h"
 #include "protocols/neobft/replica.h"
 
+enum { LARGE_ASKED_SIZE = 256 << 10 }; /* bytes of large requests that are asked for at once */
+
 static void fetch_ahead(struct neobft *r, struct outbox *out);
+static void fetch_behind_large(
+    struct neobft *r, const struct message_header *h, struct outbox *out);
 
 uint32_t
 neobft_log_proof_size(const struct protocol_config *config)
@@ -156,6 +160,8 @@ neobft_log_on_stamp(struct neobft *r, const struct event *event, struct outbox *
 			neobft_remember_entry(r, seq, out);
 		if (__builtin_expect(m->body_size == 0, 0))
 			neobft_probe_on_logged(r, m, seq, out);
+		if (__builtin_expect(r->gap_tries > 0 || seq <= r->large_end, 0))
+			fetch_behind_large(r, h, out);
 	}
 	if (__builtin_expect(r->silent, 0))
 		neobft_probe_on_stamp(r, m);
@@ -179,6 +185,7 @@ neobft_log_restart(struct neobft *r)
 {
 	r->heard = r->top;
 	r->asked = r->top;
+	r->large_asked = r->large_end = 0;
 	r->gap_ns = TIME_NEVER;
 	r->gap_tries = 0;
 	r->top_ns = r->me.now_ns;
@@ -276,6 +283,45 @@ fetch_say(struct neobft *r, replica_set to, uint64_t seq, struct outbox *out)
 		member_send(&r->me, to, &draft, out);
 }
 
+/* A FETCH brings only one request that exceeds a frame. A benchmark tells whether its own do. */
+static bool
+all_are_large(const struct neobft *r, const struct outbox *out)
+{
+	const struct protocol_config *config = &r->me.config;
+	uint32_t proof = config->sequencer_proof == PROOF_COVERED
+			     ? proof_size(PROOF_COVERED, config->replicas_count)
+			     : neobft_log_proof_size(config);
+	uint32_t size = (uint32_t)sizeof(struct message_header) +
+			batch_padded(config->request_size_max) + proof;
+	return config->benchmark && size > out->sends[out->sends_count].capacity;
+}
+
+/*
+ * Elsewhere sizes show only in the answers. Each large one that fills a hole asks for two more
+ * holes, as in TCP's slow start. They take turns within a window, so lost answers are asked for
+ * again.
+ */
+static void
+fetch_behind_large(struct neobft *r, const struct message_header *h, struct outbox *out)
+{
+	bool fed = neobft_log_is_fed(r) && h->seq >= r->sources[neobft_source(r)].first;
+	bool asked = fed && r->active && r->me.config.round_trip_ns != 0 && all_are_large(r, out);
+	if (h->size <= out->sends[out->sends_count].capacity ||
+	    h->seq > neobft_number_of(r, r->heard) || asked)
+		return;
+	replica_set to = fed ? replica_bit(h->sender) : r->gap_peer;
+	uint32_t window = min_u32(2 + LARGE_ASKED_SIZE / h->size, NEOBFT_FETCHES_AHEAD);
+	r->large_end = min_u64(r->heard, r->top + window);
+	for (uint64_t i = r->top, sent = 0; i < r->large_end && sent < 2; i++) {
+		bool inside = r->large_asked > r->top && r->large_asked < r->large_end;
+		r->large_asked = (inside ? r->large_asked : r->top) + 1;
+		if (is_stored(r, r->large_asked))
+			continue;
+		fetch_say(r, to, r->large_asked, out);
+		sent++;
+	}
+}
+
 /*
  * On a long path, one FETCH in a round trip brings less than the sequencer numbers meanwhile. So
  * it is asked once for every hole, as soon as that shows.
@@ -291,15 +337,8 @@ fetch_ahead(struct neobft *r, struct outbox *out)
 	for (uint32_t sent = 0; r->asked < end && sent < NEOBFT_FETCHES_AHEAD;) {
 		if (is_stored(r, ++r->asked))
 			continue;
-		/* A FETCH brings only one request that exceeds a frame. */
-		uint32_t proof = r->me.config.sequencer_proof == PROOF_COVERED
-				     ? proof_size(PROOF_COVERED, r->me.config.replicas_count)
-				     : neobft_log_proof_size(&r->me.config);
-		uint32_t size = (uint32_t)sizeof(struct message_header) +
-				batch_padded(r->me.config.request_size_max) + proof;
-		bool large = r->me.config.benchmark && size > out->sends[out->sends_count].capacity;
 		fetch_say(r, sequencer, r->asked, out);
-		if (!large)
+		if (!all_are_large(r, out))
 			r->asked = min_u64(r->asked + NEOBFT_FETCHED_MAX - 1, end);
 		sent++;
 	}
@@ -320,6 +359,8 @@ neobft_log_on_gap(struct neobft *r, struct outbox *out)
 	} else {
 		fetch_say(r, to, r->top + 1, out);
 	}
+	if ((to & member_others(&r->me)) != 0)
+		r->gap_peer = to;
 	r->figures.gaps += r->gap_tries == 0;
 	r->gap_tries++;
 	r->gap_ns = r->me.now_ns + hold_ns(r);

@@ -230,8 +230,10 @@ struct neobft {
 	struct leniency leniency;
 	struct lag log_lag;
 	struct disk_lag lag;
-	uint64_t eased_ns;	  /* when the view began, or the timeout was halved last */
-	uint64_t trusted_ns;	  /* when a checkpoint became stable, or none was called for */
+	uint64_t eased_ns;   /* when the view began, or the timeout was halved last */
+	uint64_t trusted_ns; /* when a checkpoint became stable, or none was called for */
+	uint64_t rest_ns;    /* until then no WISH calls for one: see neobft_view_on_stable() */
+	uint32_t rest_doublings;
 	uint32_t spare_doublings; /* views of spares since a regular sequencer has lasted */
 	bool stand_due;
 
@@ -257,8 +259,11 @@ struct neobft {
 	uint64_t gap_ns; /* when what is missing is asked for next; TIME_NEVER: nothing is */
 	uint32_t gap_tries;
 	struct fetch_want gap_want; /* those of the tries that went to replicas */
-	uint64_t top_ns;	    /* when the log got longer, or lacked nothing */
-	uint64_t kept_ns; /* when the sequencer last had the number that the log needs next */
+	replica_set gap_peer;	    /* the last of them */
+	uint64_t large_asked; /* the last hole that was asked for behind a large request, ... */
+	uint64_t large_end;   /* ... and the end of their window */
+	uint64_t top_ns;      /* when the log got longer, or lacked nothing */
+	uint64_t kept_ns;     /* when the sequencer last had the number that the log needs next */
 	uint64_t tick_at_ns;
 	uint64_t tick;
 	uint64_t tick_executed;
@@ -456,6 +461,7 @@ void neobft_view_stand(struct neobft *r, struct outbox *out);
 /* Goes on with the change, as far as what is known allows. */
 void neobft_view_advance(struct neobft *r, struct outbox *out);
 /* Is a checkpoint needed, to show that this view still has a quorum? */
+void neobft_view_on_stable(struct neobft *r);
 bool neobft_view_is_doubted(const struct neobft *r);
 void neobft_view_tick(struct neobft *r, struct outbox *out);
 

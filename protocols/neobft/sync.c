@@ -259,9 +259,9 @@ neobft_sync_settle(struct neobft *r, struct outbox *out)
 		backoff_ease(r);
 		r->laggard_doublings = 0;
 	}
+	neobft_view_on_stable(r);
 	r->stable = proven->seq;
 	r->buried = 0;
-	r->trusted_ns = r->me.now_ns;
 	r->anchor = proven->seq > r->anchor ? proven->seq : r->anchor;
 	neobft_remember_settled(r, own);
 	struct delivery *d = outbox_deliver(out);

@@ -14,6 +14,7 @@ enum {
 	CHALLENGE_TIMEOUTS = 2, /* plain ones that a lone WISH allows beyond the view's timeout */
 	PROVEN_TIMEOUTS = 256,	/* a view that lasts so long has a sequencer that works */
 	SPARE_DOUBLINGS_MAX = 12,
+	REST_DOUBLINGS_MAX = 4,
 };
 
 /* ---- wishes ---------------------------------------------------------------------------- */
@@ -108,6 +109,7 @@ neobft_view_leave(struct neobft *r, uint64_t view, struct outbox *out)
 	/* A liar may have fed this replica alone, and the pause needs all correct ones. */
 	r->overrun |= churn_is_high(&r->churn);
 	r->quorum_ns = 0;
+	r->rest_ns = r->rest_doublings = 0;
 	r->figures.view_changes++;
 	r->news |= NEOBFT_NEWS_SAID;
 	r->gap_ns = TIME_NEVER;
@@ -615,7 +617,23 @@ static bool
 is_challenged(const struct neobft *r)
 {
 	bool content = r->peers[r->me.config.self].wish <= r->me.view;
-	return neobft_speaks(r) && content && r->executed > r->stable && wish_of(r, 1) > r->me.view;
+	return neobft_speaks(r) && content && r->executed > r->stable &&
+	       wish_of(r, 1) > r->me.view && r->me.now_ns >= r->rest_ns;
+}
+
+/*
+ * Who wishes alone may be fetching a state, which each checkpoint displaces. So they become rarer,
+ * until a client repeats a request that was executed.
+ */
+void
+neobft_view_on_stable(struct neobft *r)
+{
+	uint64_t timeout_ns = r->me.config.view_timeout_ns;
+	if (is_challenged(r) && r->me.now_ns - r->trusted_ns > timeout_ns) {
+		r->rest_ns = r->me.now_ns + (timeout_ns << r->rest_doublings) - timeout_ns;
+		r->rest_doublings = min_u32(r->rest_doublings + 1, REST_DOUBLINGS_MAX);
+	}
+	r->trusted_ns = r->me.now_ns;
 }
 
 bool

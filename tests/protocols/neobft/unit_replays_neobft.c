@@ -232,7 +232,7 @@ status_feigns_a_slow_disk(void)
 static bool
 last_has_recovered(struct sim *sim)
 {
-	const struct neobft *r = node_machine(&sim->nodes[6], 0);
+	const struct neobft *r = node_machine(&sim->nodes[sim->replicas_count - 1], 0);
 	if (r->silent)
 		sim_fail(sim, "PROBEs keep a replica from recovering");
 	return true;
@@ -296,7 +296,33 @@ probes_outrun_a_transfer(void)
 	});
 }
 
+static void
+own_wish_outruns_a_transfer(void)
+{
+	static const struct fault faults[] = {
+	    {.kind = FAULT_SLOW, .from = R(3), .to = 0x7, .end_ns = 1000 * MS, .amount = 10 * MS},
+	    {.kind = FAULT_AMNESIA, .from = R(3), .start_ns = 20 * MS, .end_ns = 25 * MS},
+	    {.kind = FAULT_PARTITION,
+		.from = R(3),
+		.to = R(6),
+		.start_ns = 20 * MS,
+		.end_ns = 1000 * MS},
+	};
+	scenario_tell(&(struct scenario){
+	    .id = "wish-transfer",
+	    .story = "a distant replica without its sequencer calls for checkpoints as it recovers",
+	    .mode = "neobft",
+	    .clients = 2,
+	    .operations = 800,
+	    .settings = {.checkpoint_interval = 1024},
+	    .planned = faults,
+	    .planned_count = 3,
+	    .rules = {{.at_ns = 900 * MS, .when = last_has_recovered}},
+	});
+}
+
 static const struct unit_story stories[] = {
+    STORY(own_wish_outruns_a_transfer),
     STORY(probes_outrun_a_transfer),
     STORY(old_probe_displaces_the_new),
     STORY(status_feigns_a_slow_disk),

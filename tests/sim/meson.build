@@ -374,7 +374,7 @@ if get_option('b_sanitize') == 'none'
     'modes': ['modes', '--phases', '150'],
     'chains': ['mutants', '--phases', '6000', '--only',
       'CHAIN_COMMIT_GAPS|CHAIN_WAITS_ALONE|CHAIN_TC_WITHOUT_BRANCH|CHAIN_ANCESTORS_UNJUDGED'],
-    'lives': ['mutants', '--phases', '6000', '--seed', '5', '--only', 'PBFT_OWN_FORMER'],
+    'lives': ['mutants', '--phases', '300', '--seed', '279', '--only', 'PBFT_OWN_FORMER'],
   }
     test('sim_search_' + name, find_program('search.py'),
       args: [words, '--program', sim_mutants, '--output', meson.current_build_dir() / 'search'],

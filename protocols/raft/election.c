@@ -72,7 +72,7 @@ shunned(const struct raft *r)
 	    r->me.config.view_timeout_ns + LATENCIES_PER_TIMEOUT * slowest_voter_ns(r);
 	uint64_t span_ns = DEPOSED_TIMEOUTS * max_u64(r->timeout_ns, slowest_ns);
 	bool begins = r->following.unheard && r->me.now_ns - r->following.trusted_ns < span_ns;
-	return raft_deposed(r, span_ns) | (begins ? predecessors(r) : 0);
+	return raft_deposed(r, span_ns) | (begins ? raft_leader_bit(r) | predecessors(r) : 0);
 }
 
 static void
@@ -85,6 +85,7 @@ term_begin(struct raft *r, uint64_t term)
 		r->deposed = raft_leader_bit(r) | predecessors(r);
 		r->deposed_ns = r->given_up_ns[r->leader] = r->me.now_ns;
 		r->deposed_index = r->log.committed;
+		r->dismissed = true;
 	}
 	r->me.view = term;
 	r->voted_for = RAFT_NOBODY;
@@ -131,10 +132,13 @@ raft_leader_heard(struct raft *r, uint16_t leader, struct outbox *out)
 		return;
 	r->leader = leader;
 	r->following.since_ns = r->me.now_ns;
-	/* Otherwise a leader whose terms are short could ignore a request for ever. */
-	r->following.debt_ns = leader == r->followed ? r->starved_ns : 0;
+	/* One that was given up and replaced gets a whole wait in its next turn. */
+	if (r->dismissed && leader != r->followed)
+		r->debts_ns[r->followed] = 0;
+	r->dismissed = false;
 	r->followed = leader;
-	r->starved_ns = r->following.debt_ns;
+	/* Otherwise leaders whose terms are short could ignore a request for ever. */
+	r->following.debt_ns = r->debts_ns[leader];
 	uint32_t n = r->me.config.replicas_count;
 	uint32_t first = bft_primary(&r->me.config, r->me.config.instance, 0);
 	r->client_view = r->me.view * n + (leader + n - first) % n;
@@ -226,20 +230,37 @@ request_due_ns(const struct raft *r)
 	return max_u64(q->head_ns, max_u64(q->served_ns[false], q->served_ns[true]));
 }
 
-uint64_t
-raft_starved_ns(const struct raft *r)
+/* Under whatever leaders. */
+static uint64_t
+unserved_ns(const struct raft *r)
 {
 	uint64_t since_ns = r->requests.pool.count > 0 ? request_due_ns(r) : r->me.now_ns;
 	if (r->following.owed > r->log.committed)
 		since_ns = min_u64(since_ns, r->following.owed_ns);
+	return r->me.now_ns - since_ns;
+}
+
+uint64_t
+raft_starved_ns(const struct raft *r)
+{
 	if (r->recovering)
 		return 0;
-	uint64_t waited_ns = min_u64(
-	    r->me.now_ns - since_ns, r->me.now_ns - r->following.since_ns + r->following.debt_ns);
+	uint64_t waited_ns =
+	    min_u64(unserved_ns(r), r->me.now_ns - r->following.since_ns + r->following.debt_ns);
 	/* Nothing is served here during a state transfer, which is no fault while it advances. */
 	if (r->apply.moving && !apply_is_outpaced(&r->apply))
 		return min_u64(waited_ns, apply_transfer_idle_ns(&r->apply));
 	return waited_ns;
+}
+
+/* Each leader answers for the wait under its own terms, until the request is served. */
+static void
+debts_update(struct raft *r)
+{
+	uint64_t most_ns = unserved_ns(r);
+	for (uint32_t i = 0; i < r->me.config.replicas_count; i++)
+		r->debts_ns[i] = min_u64(r->debts_ns[i], most_ns);
+	r->debts_ns[r->leader] = raft_starved_ns(r);
 }
 
 static bool
@@ -320,7 +341,7 @@ raft_election_tick(struct raft *r, struct outbox *out)
 		r->following.head_index = r->log.committed;
 	}
 	if (r->leader != RAFT_NOBODY && r->me.now_ns - r->heard_ns < r->me.config.view_timeout_ns)
-		r->starved_ns = raft_starved_ns(r);
+		debts_update(r);
 	if (!r->following.unheard) {
 		r->following.trusted_last = r->log.last;
 		r->following.trusted_ns = r->me.now_ns;

@@ -63,7 +63,8 @@ init(void *self, const struct protocol_config *config)
 static bool
 relay_piles_up(const struct raft *r, const struct message_header *h)
 {
-	if (r->vitals.gap_ns == 0 || r->backoff.doublings == 0)
+	if (r->vitals.gap_ns == 0 || r->backoff.doublings == 0 || r->leader == RAFT_NOBODY ||
+	    gaps_ns(&r->vitals.peers[r->leader].gaps) == 0)
 		return false;
 	const struct message_header *pending = requests_pending(&r->requests, h->sender);
 	return pending != NULL && pending->seq == h->seq;
@@ -93,8 +94,11 @@ on_executed(struct raft *r, const struct executed *e, struct outbox *out)
 		return;
 	apply_done(&r->apply, e, out);
 	apply_committed(&r->apply, &r->log, out);
+	/* The timeout exceeds the plain one by some latencies, which need no doubling to fit. */
+	uint64_t plain_ns = r->backoff.doublings == 1 ? r->me.config.view_timeout_ns / 2 : 0;
 	backoff_on_progress(&r->backoff, &r->me, BACKOFF_EASE_BATCHES,
-	    max_u64(r->timeout_ns, requests_waited_ns(&r->requests)));
+	    max_u64(r->timeout_ns - min_u64(plain_ns, r->timeout_ns),
+		requests_waited_ns(&r->requests)));
 }
 
 /* ---- Messages ------------------------------------------------------------------------------ */
@@ -112,10 +116,11 @@ on_append_reply(struct raft *r, const struct message *m, struct outbox *out)
 static void
 on_probe(struct raft *r, const struct event *event, struct outbox *out)
 {
+	bool abstains = r->recovering || vitals_disk_hangs(&r->vitals);
 	const struct vitals_role role = {
 	    .leads = r->role == RAFT_LEADER,
-	    .fit = !r->recovering && !r->apply.moving,
-	    .abstains = r->recovering,
+	    .fit = !abstains && !r->apply.moving,
+	    .abstains = abstains,
 	};
 	const struct message *m = event->message;
 	const struct vitals_probe *probe = (const void *)m->body;
@@ -196,6 +201,9 @@ on_tick(struct raft *r, struct outbox *out)
 	vitals_disk_probe(&r->vitals, r->log.last + r->me.view, out);
 	bool waits = r->me.now_ns - r->heard_ns >= r->me.config.view_timeout_ns / 2 ||
 		     (r->role != RAFT_LEADER && raft_starved_ns(r) > r->me.config.view_timeout_ns);
+	bool writes_wait = r->vitals.disk_pending > (r->backoff.doublings > 0 ? 0 : 1);
+	if (writes_wait || r->vitals.lag.busy_ns != 0)
+		vitals_disk_watch(&r->vitals, out);
 	if (waits && vitals_disk_is_stale(&r->vitals)) {
 		const struct word blank = {.type = r->vitals.type};
 		member_keep(&r->me, &blank, &(struct kept){.lazily = true}, out);
@@ -328,7 +336,7 @@ retime(void *self, const struct timing *timing)
 }
 
 const struct machine raft_replica = {
-    .sends_per_step = 8, /* a tick */
+    .sends_per_step = 9, /* a tick */
     .large_per_step = 2,
     .deliveries_per_step = READS_PER_STEP,
     .keeps_per_step = 4, /* the term, an entry, the no-op, and a recovery's start or end */

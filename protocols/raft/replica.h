@@ -30,7 +30,7 @@ struct raft_following {
 	uint64_t leader_last;	      /* the highest index that the leader has mentioned */
 	uint64_t match;		      /* the log equals the leader's up to here */
 	uint64_t since_ns;	      /* when the leader was first heard */
-	uint64_t debt_ns;	      /* a wait in its previous term, which still counts */
+	uint64_t debt_ns;	      /* a wait in its earlier terms, which still counts */
 	uint64_t head_ns;	      /* that of `requests`, ... */
 	uint64_t head_index;	      /* ... and the commit index when it last changed */
 	uint64_t owed;		      /* an index that sibling instances wait for, ... */
@@ -98,8 +98,9 @@ struct raft {
 	uint64_t deposed_ns;	/* ... and when the latest was; 0: none */
 	uint64_t deposed_index; /* the commit index then */
 	uint64_t calm_ns;	/* when a leader had last served for long */
-	uint16_t followed;	/* the leader that was heard last, ... */
-	uint64_t starved_ns;	/* ... and raft_starved_ns() at that time */
+	uint16_t followed;	/* the leader that was heard last */
+	bool dismissed;		/* it was given up in its last term */
+	uint64_t debts_ns[BFT_REPLICAS_MAX]; /* raft_starved_ns() when each last led */
 	uint64_t tick;
 	uint64_t tick_ns; /* when the next one is due; 0: the journal is being replayed */
 

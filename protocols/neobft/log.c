@@ -296,6 +296,27 @@ all_are_large(const struct neobft *r, const struct outbox *out)
 	return config->benchmark && size > out->sends[out->sends_count].capacity;
 }
 
+/* The sequencer and the live peers that have this slot take turns: any may lose its long frames. */
+static replica_set
+holder_next(struct neobft *r, uint64_t seq)
+{
+	replica_set holders = 0;
+	if (neobft_log_is_fed(r) && neobft_number_of(r, seq) >= r->sources[neobft_source(r)].first)
+		holders = replica_bit(r->me.config.replicas_count + neobft_source(r));
+	for (replica_set left = member_others(&r->me); left != 0; left &= left - 1) {
+		const struct peer *p = &r->peers[set_first(left)];
+		const struct leaving *leaving = &p->stand.leaving;
+		bool has = (p->rank == r->start.rank && p->executed >= seq) ||
+			   (leaving->rank == r->start.rank && leaving->seen >= seq);
+		if (has && r->me.now_ns - p->heard_ns < r->me.config.view_timeout_ns)
+			holders |= left & -left;
+	}
+	replica_set later = holders & ~(2 * r->large_holder - 1);
+	holders = later != 0 ? later : holders;
+	r->large_holder = holders & -holders;
+	return r->large_holder;
+}
+
 /*
  * Elsewhere sizes show only in the answers. Each large one that fills a hole asks for two more
  * holes, as in TCP's slow start. They take turns within a window, so lost answers are asked for
@@ -304,12 +325,10 @@ all_are_large(const struct neobft *r, const struct outbox *out)
 static void
 fetch_behind_large(struct neobft *r, const struct message_header *h, struct outbox *out)
 {
-	bool fed = neobft_log_is_fed(r) && h->seq >= r->sources[neobft_source(r)].first;
-	bool asked = fed && r->active && r->me.config.round_trip_ns != 0 && all_are_large(r, out);
+	bool asked = r->active && r->me.config.round_trip_ns != 0 && all_are_large(r, out);
 	if (h->size <= out->sends[out->sends_count].capacity ||
-	    h->seq > neobft_number_of(r, r->heard) || asked)
+	    h->seq > neobft_number_of(r, r->heard) || (asked && neobft_log_is_fed(r)))
 		return;
-	replica_set to = fed ? replica_bit(h->sender) : r->gap_peer;
 	uint32_t window = min_u32(2 + LARGE_ASKED_SIZE / h->size, NEOBFT_FETCHES_AHEAD);
 	r->large_end = min_u64(r->heard, r->top + window);
 	for (uint64_t i = r->top, sent = 0; i < r->large_end && sent < 2; i++) {
@@ -317,7 +336,7 @@ fetch_behind_large(struct neobft *r, const struct message_header *h, struct outb
 		r->large_asked = (inside ? r->large_asked : r->top) + 1;
 		if (is_stored(r, r->large_asked))
 			continue;
-		fetch_say(r, to, r->large_asked, out);
+		fetch_say(r, holder_next(r, r->large_asked), r->large_asked, out);
 		sent++;
 	}
 }
@@ -359,8 +378,6 @@ neobft_log_on_gap(struct neobft *r, struct outbox *out)
 	} else {
 		fetch_say(r, to, r->top + 1, out);
 	}
-	if ((to & member_others(&r->me)) != 0)
-		r->gap_peer = to;
 	r->figures.gaps += r->gap_tries == 0;
 	r->gap_tries++;
 	r->gap_ns = r->me.now_ns + hold_ns(r);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * A PROBE is a request that is none, behind which all replicas take a checkpoint. A replica that
- * has lost its memory needs one of its own numbered. If it cannot exchange messages with a
+ * has lost its memory needs one of its own numbered. If it cannot exchange these with a
  * sequencer that serves the others, no view change will help it, so its peers relay both ways. See
  * replica.h. One core.
  */
@@ -12,12 +12,6 @@ enum {
 	DETOUR_TICKS = 4,			     /* between two PROBEs through the peers */
 	RELAY_TICKS = 4 * NEOBFT_TICKS_PER_TIMEOUT,  /* after which a peer has to ask again */
 };
-
-static bool
-is_cut_off(const struct neobft *r)
-{
-	return r->silent && r->active && r->tick > DIRECT_TICKS && !neobft_log_is_fed(r);
-}
 
 static replica_set
 source_bit(const struct neobft *r)
@@ -59,7 +53,7 @@ void
 neobft_probe_tick(struct neobft *r, bool recovers, struct outbox *out)
 {
 	bool needed = recovers && (r->probe == 0 || r->probe_rank != r->start.rank);
-	bool detours = needed && is_cut_off(r) && r->tick % DETOUR_TICKS == 0;
+	bool detours = needed && r->tick > DIRECT_TICKS && r->tick % DETOUR_TICKS == 0;
 	if (needed || neobft_view_is_doubted(r))
 		probe_send(r, !detours, out);
 	/* Its number may have come after the checkpoint that covers it. */

@@ -259,11 +259,11 @@ struct neobft {
 	uint64_t gap_ns; /* when what is missing is asked for next; TIME_NEVER: nothing is */
 	uint32_t gap_tries;
 	struct fetch_want gap_want; /* those of the tries that went to replicas */
-	replica_set gap_peer;	    /* the last of them */
-	uint64_t large_asked; /* the last hole that was asked for behind a large request, ... */
-	uint64_t large_end;   /* ... and the end of their window */
-	uint64_t top_ns;      /* when the log got longer, or lacked nothing */
-	uint64_t kept_ns;     /* when the sequencer last had the number that the log needs next */
+	uint64_t large_asked;	  /* the last hole that was asked for behind a large request, ... */
+	uint64_t large_end;	  /* ... and the end of their window */
+	replica_set large_holder; /* who was asked for the last */
+	uint64_t top_ns;	  /* when the log got longer, or lacked nothing */
+	uint64_t kept_ns; /* when the sequencer last had the number that the log needs next */
 	uint64_t tick_at_ns;
 	uint64_t tick;
 	uint64_t tick_executed;

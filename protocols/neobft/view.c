@@ -59,7 +59,8 @@ laggards_find(const struct neobft *r)
 		return 0;
 	for (replica_set left = member_others(&r->me); left != 0; left &= left - 1) {
 		const struct peer *p = &r->peers[set_first(left)];
-		if (r->me.now_ns - p->heard_ns < neobft_timeout_ns(r) && p->executed < r->start.seq)
+		uint64_t heard_ns = min_u64(p->heard_ns + gaps_ns(&p->gaps), r->me.now_ns);
+		if (leniency_trusts(&r->me, heard_ns) && p->executed < r->start.seq)
 			laggards |= left & -left;
 	}
 	return laggards;
@@ -618,7 +619,7 @@ is_challenged(const struct neobft *r)
 {
 	bool content = r->peers[r->me.config.self].wish <= r->me.view;
 	return neobft_speaks(r) && content && r->executed > r->stable &&
-	       wish_of(r, 1) > r->me.view && r->me.now_ns >= r->rest_ns;
+	       wish_of(r, 1) > r->me.view && (r->me.now_ns >= r->rest_ns || r->voted > r->stable);
 }
 
 /*

@@ -95,6 +95,7 @@ enum fault_kind {
 	 */
 	FAULT_BLACK_HOLE,
 	FAULT_BACKLOG, /* a queue grows, until it delays messages by `amount` ns */
+	FAULT_FLAP, /* `from` are cut off briefly in turn, at intervals that grow to `amount` ns */
 	/* One message: the amount-th of the link from `from` to `to`. */
 	FAULT_MESSAGE_LOST,
 	FAULT_MESSAGE_DUPLICATED,
@@ -302,7 +303,8 @@ fault_is_network(enum fault_kind kind)
 {
 	return kind <= FAULT_CLOG || kind == FAULT_UNHEARD || kind == FAULT_KEPT ||
 	       kind == FAULT_OMISSION || kind == FAULT_DEFERRAL || kind == FAULT_SLOW_BATCHES ||
-	       kind == FAULT_BURSTS || kind == FAULT_BLACK_HOLE || kind == FAULT_BACKLOG;
+	       kind == FAULT_BURSTS || kind == FAULT_BLACK_HOLE || kind == FAULT_BACKLOG ||
+	       kind == FAULT_FLAP;
 }
 
 static inline bool

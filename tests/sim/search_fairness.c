@@ -352,16 +352,21 @@ rivals_degrade(struct drawer *d)
 	replica_set rivals = several_of(d, d->replicas, d->model->faults);
 	replica_set healthy = d->replicas & ~rivals;
 	replica_set leader = one_of(d, rivals);
+	bool flaps = chance(d, 30);
 	uint64_t size = 2 * sizeof(struct message_header) + below(d, 192);
 	search_earlier_faults_end(d);
 	link_add(d, FAULT_LEADER, leader, leader, 0);
 	step_now(d, STEPS_COUNT);
 	load_begin(d);
-	healthy_slow_down(d, healthy);
+	if (flaps)
+		link_add(
+		    d, FAULT_SLOW, healthy, healthy, PICK(&d->random, 2, 4) * d->timeout_ns / 4);
+	else
+		healthy_slow_down(d, healthy);
 	for (replica_set left = rivals; left != 0; left &= left - 1) {
 		struct fault f = {.kind = FAULT_BLACK_HOLE, .from = left & -left, .amount = size};
-		f.to = chance(d, 50) ? d->all : healthy;
-		if (f.from != leader && chance(d, 35))
+		f.to = !flaps && chance(d, 50) ? d->all : healthy;
+		if (!flaps && f.from != leader && chance(d, 35))
 			f = (struct fault){.kind = FAULT_PARTITION,
 			    .from = f.from,
 			    .to = healthy & ~one_of(d, healthy)};
@@ -370,8 +375,14 @@ rivals_degrade(struct drawer *d)
 	add(d, (struct fault){.kind = FAULT_LOAD, .amount = 1});
 	step_now(d, STEPS_COUNT);
 	d->step.lag_ns = below(d, d->timeout_ns);
-	lasting_add(d,
-	    (struct fault){.kind = FAULT_BLACK_HOLE, .from = leader, .to = rivals, .amount = size});
+	/* Each term may end before its leader is given up. */
+	if (flaps)
+		link_add(d, FAULT_FLAP, rivals, d->replicas,
+		    PICK(&d->random, 12, 20, 40) * d->timeout_ns);
+	else
+		lasting_add(
+		    d, (struct fault){
+			   .kind = FAULT_BLACK_HOLE, .from = leader, .to = rivals, .amount = size});
 	add(d, (struct fault){.kind = FAULT_FULL_LOAD, .amount = 1});
 	/* If one of them serves, those that it does not reach would lag for good. */
 	for (; rivals != 0; rivals &= rivals - 1)
@@ -422,6 +433,31 @@ sequencer_overlook(struct drawer *d)
 		f.amount = PICK(&d->random, 1, 2, 8) * d->timeout_ns / 4;
 	lasting_add(d, f);
 	add(d, (struct fault){.kind = FAULT_AMNESIA, .from = victim, .end_ns = d->model->delay_ns});
+}
+
+/* A sequencer's long frames miss a distant replica, which the quorum needs while a crowd asks. */
+static void
+sequencer_degrade(struct drawer *d)
+{
+	replica_set victim = one_of(d, d->replicas);
+	uint64_t distance_ns = d->timeout_ns / SWARM_DISTANT_PART >> below(d, 2);
+	uint64_t size = PICK(&d->random, 150, 1000, 1000);
+	search_earlier_faults_end(d);
+	step_now(d, STEPS_COUNT);
+	add(d, (struct fault){.kind = FAULT_LOAD, .amount = 8 * d->sim->options.clients});
+	lasting_add(d, (struct fault){.kind = FAULT_CRASH,
+			   .from = several_of(d, d->replicas & ~victim, d->model->faults)});
+	lasting_add(d, (struct fault){.kind = FAULT_BLACK_HOLE,
+			   .from = one_of(d, d->sequencers),
+			   .to = victim,
+			   .amount = size});
+	lasting_add(
+	    d, (struct fault){
+		   .kind = FAULT_SLOW, .from = victim, .to = d->all, .amount = distance_ns});
+	lasting_add(
+	    d, (struct fault){
+		   .kind = FAULT_SLOW, .from = d->all, .to = victim, .amount = distance_ns});
+	wait_ns(d, span(d, 16 * d->timeout_ns));
 }
 
 static void
@@ -508,8 +544,8 @@ search_fairness_ending(struct drawer *d, bool liars_go_on)
 	else if (d->liars == 0 && chance(d, d->model->faults > 1 ? 20 : 3))
 		leader_partition(d);
 	else if (d->liars == 0 && set_count(d->sequencers) > 1 && d->model->byzantine &&
-		 chance(d, 8))
-		sequencer_overlook(d);
+		 chance(d, 16))
+		(chance(d, 50) ? sequencer_overlook : sequencer_degrade)(d);
 	else
 		hindrances_add(d, liars_go_on);
 }

@@ -146,7 +146,8 @@ concerns(const struct sim *sim, const struct fault *f, const struct sim_passage 
 	const struct message_header *header = (const void *)passage->packet->data;
 	if ((f->kind == FAULT_UNHEARD || f->kind == FAULT_SLOW) && f->type != 0)
 		return header->type == f->type;
-	if (f->kind <= FAULT_CLOG || f->kind == FAULT_BURSTS || f->kind == FAULT_BACKLOG)
+	if (f->kind <= FAULT_CLOG || f->kind == FAULT_BURSTS || f->kind == FAULT_BACKLOG ||
+	    f->kind == FAULT_FLAP)
 		return true;
 	if (f->kind == FAULT_BLACK_HOLE && f->type == MESSAGE_REQUEST)
 		return carries_request(sim, passage->packet, f->amount);
@@ -164,6 +165,22 @@ concerns(const struct sim *sim, const struct fault *f, const struct sim_passage 
 		return (f->amount & FAULT_ORDERED) != 0;
 	return header->type >= MESSAGE_PROTOCOL && header->type < MESSAGE_PROTOCOL + 31 &&
 	       (f->amount >> (header->type - MESSAGE_PROTOCOL) & 1) != 0;
+}
+
+/* Who is cut off just now: for long enough that a leader is replaced. */
+static replica_set
+flapping(const struct sim *sim, const struct fault *f)
+{
+	uint64_t timeout_ns = sim->options.view_timeout_ns;
+	uint64_t age_ns = sim->now_ns - f->start_ns;
+	uint64_t period_ns = 4 * timeout_ns;
+	uint64_t turn = 0;
+	for (; period_ns < f->amount && age_ns >= period_ns; period_ns += timeout_ns << turn++)
+		age_ns -= period_ns;
+	replica_set left = f->from;
+	for (turn = (turn + age_ns / period_ns) % set_count(left); turn > 0; turn--)
+		left &= left - 1;
+	return age_ns % period_ns < 5 * timeout_ns / 2 ? left & -left : 0;
 }
 
 /* One fault that has begun and concerns this link. */
@@ -197,6 +214,11 @@ fate_meet(struct sim *sim, struct fate *fate, const struct fault *f, uint16_t fr
 		break;
 	case FAULT_BACKLOG:
 		fate->extra_ns += min_u64(f->amount, (sim->now_ns - f->start_ns) / 2);
+		break;
+	case FAULT_FLAP:
+		if ((flapping(sim, f) & (replica_bit(from) | replica_bit(to))) == 0)
+			return;
+		fate->why = "cut";
 		break;
 	case FAULT_BLACK_HOLE:
 		fate->why = "too long";
@@ -309,7 +331,8 @@ fate_decide(struct sim *sim, struct fate *fate, const struct sim_passage *passag
 		}
 		if (!fault_is_network(f->kind) || !concerns(sim, f, passage))
 			continue;
-		if (between(f, from, to) || (f->kind == FAULT_PARTITION && between(f, to, from)))
+		if (between(f, from, to) ||
+		    ((f->kind == FAULT_PARTITION || f->kind == FAULT_FLAP) && between(f, to, from)))
 			fate_meet(sim, fate, f, from, to, ordinal);
 	}
 }

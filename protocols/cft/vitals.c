@@ -16,6 +16,7 @@ enum {
 	GAP_PART = 4,	    /* of the gap between a link's bursts: its least round trip */
 	DISK_PENDING_MAX = 16,
 	RESIGNATIONS_MAX = 8,
+	FALSE_HANGS_MAX = 2,
 };
 
 void
@@ -216,14 +217,18 @@ peers_faster(const struct vitals *v, uint64_t latency_ns)
 	return latency_ns > me->config.view_timeout_ns / SLOW_PART ? faster : 0;
 }
 
-/* A write that was only slow raises the mean. That excuses later ones, unless others do better. */
+/*
+ * A write that was only slow raises the mean. That excuses later ones, unless others do better. But
+ * those may be unable to commit together, so writes that keep completing are excused anyway.
+ */
 bool
 vitals_disk_hangs(const struct vitals *v)
 {
 	const struct member *me = v->me;
 	if (v->lag.busy_ns == 0)
 		return false;
-	bool excused = quorum_count(peers_faster(v, v->disk_ns)) < me->quorum;
+	bool excused = v->false_hangs == FALSE_HANGS_MAX ||
+		       quorum_count(peers_faster(v, v->disk_ns)) < me->quorum;
 	uint64_t usual_ns = excused ? SLOW_FACTOR * v->disk_ns : 0;
 	return me->now_ns - v->lag.busy_ns > SLOW_TIMEOUTS * me->config.view_timeout_ns + usual_ns;
 }
@@ -233,6 +238,11 @@ static replica_set
 disk_judge(struct vitals *v, uint64_t latency_ns, bool leads)
 {
 	const struct member *me = v->me;
+	/* Sequenced modes have a last resort for this. */
+	if (latency_ns < me->config.view_timeout_ns || me->config.sequencers_count > 0)
+		v->false_hangs = 0;
+	else if (v->false_hangs < FALSE_HANGS_MAX && vitals_disk_hangs(v))
+		v->false_hangs++;
 	v->disk_due_ns = 0;
 	v->disk_pending = 0;
 	v->disk_ns = v->disk_replaced ? latency_ns : v->disk_ns + latency_ns / 4 - v->disk_ns / 4;

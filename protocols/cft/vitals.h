@@ -49,6 +49,7 @@ struct vitals {
 	uint8_t type; /* of the probe message */
 	bool timed; /* set by the owner: clients use the agreed time, so `clocks` is kept current */
 	bool disk_replaced;    /* the next sample replaces the mean */
+	uint8_t false_hangs;   /* writes that seemed to hang, since the disk was last quick */
 	uint32_t resignations; /* times that the disk was found too slow; each doubles the wait */
 	uint32_t disk_pending; /* disk probes since one came back; each doubles the pause */
 	uint64_t disk_ns;      /* running mean of the own disk's latency */

@@ -61,15 +61,23 @@ predecessors(const struct raft *r)
 static uint64_t
 slowest_voter_ns(const struct raft *r)
 {
-	return suspects(r) != 0 ? vitals_others_ns(&r->vitals, suspects(r), VITALS_VOTERS) : 0;
+	/* The winner of this term may be mute until its first write is done. */
+	bool awaited = r->leader == RAFT_NOBODY && r->voted_for != RAFT_NOBODY;
+	uint64_t write_ns = awaited ? r->vitals.peers[r->voted_for].disk_ns : 0;
+	return suspects(r) != 0
+		   ? max_u64(write_ns, vitals_others_ns(&r->vitals, suspects(r), VITALS_VOTERS))
+		   : 0;
 }
 
 /* Suspects get no pre-vote until all others could have had an election. */
 static replica_set
 shunned(const struct raft *r)
 {
-	uint64_t slowest_ns =
-	    r->me.config.view_timeout_ns + LATENCIES_PER_TIMEOUT * slowest_voter_ns(r);
+	/* Once the request is served, a suspect that has led since may be the only near leader. */
+	bool served = r->log.committed > r->deposed_index && !r->following.unheard &&
+		      (r->requests.pool.count == 0 || r->requests.head_ns > r->deposed_ns);
+	uint64_t slowest_ns = r->me.config.view_timeout_ns +
+			      (served ? 0 : LATENCIES_PER_TIMEOUT * slowest_voter_ns(r));
 	uint64_t span_ns = DEPOSED_TIMEOUTS * max_u64(r->timeout_ns, slowest_ns);
 	bool begins = r->following.unheard && r->me.now_ns - r->following.trusted_ns < span_ns;
 	return raft_deposed(r, span_ns) | (begins ? raft_leader_bit(r) | predecessors(r) : 0);

@@ -9,7 +9,10 @@
 #include "protocols/common/outlines.h"
 #include "protocols/neobft/replica.h"
 
-enum { LARGE_ASKED_SIZE = 256 << 10 }; /* bytes of large requests that are asked for at once */
+enum {
+	LARGE_WINDOW_SIZE = 256 << 10, /* bytes of large requests that are asked for at once, ... */
+	LARGE_WINDOW_MAX = 128,	       /* ... and their slots */
+};
 
 static void fetch_ahead(struct neobft *r, struct outbox *out);
 static void fetch_behind_large(
@@ -269,14 +272,16 @@ fetch_from(struct neobft *r)
 }
 
 static void
-fetch_say(struct neobft *r, replica_set to, uint64_t seq, struct outbox *out)
+fetch_say(struct neobft *r, replica_set to, uint64_t seq, uint8_t count, struct outbox *out)
 {
+	const uint8_t digest32[32] = {count};
 	struct draft draft = {
 	    .type = NEOBFT_FETCH,
 	    .flags = SEND_FREE,
 	    .proof = PROVEN_BY(PROOF_NONE),
 	    .view = r->start.life,
 	    .seq = neobft_number_of(r, seq),
+	    .digest32 = digest32,
 	};
 	r->figures.fetches++;
 	if (to != 0)
@@ -318,25 +323,25 @@ holder_next(struct neobft *r, uint64_t seq)
 }
 
 /*
- * Elsewhere sizes show only in the answers. Each large one that fills a hole asks for two more
- * holes, as in TCP's slow start. They take turns within a window, so lost answers are asked for
+ * Elsewhere sizes show only in the answers. A large one opens a window, in which each answer asks
+ * for two single holes, as in TCP's slow start. Holes take turns, so lost answers are asked for
  * again.
  */
 static void
 fetch_behind_large(struct neobft *r, const struct message_header *h, struct outbox *out)
 {
 	bool asked = r->active && r->me.config.round_trip_ns != 0 && all_are_large(r, out);
-	if (h->size <= out->sends[out->sends_count].capacity ||
-	    h->seq > neobft_number_of(r, r->heard) || (asked && neobft_log_is_fed(r)))
+	if (h->seq > neobft_number_of(r, r->heard) || (asked && neobft_log_is_fed(r)))
 		return;
-	uint32_t window = min_u32(2 + LARGE_ASKED_SIZE / h->size, NEOBFT_FETCHES_AHEAD);
-	r->large_end = min_u64(r->heard, r->top + window);
+	uint32_t window = min_u32(2 + LARGE_WINDOW_SIZE / h->size, LARGE_WINDOW_MAX);
+	if (h->size > out->sends[out->sends_count].capacity)
+		r->large_end = min_u64(r->heard, r->top + window);
 	for (uint64_t i = r->top, sent = 0; i < r->large_end && sent < 2; i++) {
 		bool inside = r->large_asked > r->top && r->large_asked < r->large_end;
 		r->large_asked = (inside ? r->large_asked : r->top) + 1;
 		if (is_stored(r, r->large_asked))
 			continue;
-		fetch_say(r, holder_next(r, r->large_asked), r->large_asked, out);
+		fetch_say(r, holder_next(r, r->large_asked), r->large_asked, 1, out);
 		sent++;
 	}
 }
@@ -356,7 +361,7 @@ fetch_ahead(struct neobft *r, struct outbox *out)
 	for (uint32_t sent = 0; r->asked < end && sent < NEOBFT_FETCHES_AHEAD;) {
 		if (is_stored(r, ++r->asked))
 			continue;
-		fetch_say(r, sequencer, r->asked, out);
+		fetch_say(r, sequencer, r->asked, 0, out);
 		if (!all_are_large(r, out))
 			r->asked = min_u64(r->asked + NEOBFT_FETCHED_MAX - 1, end);
 		sent++;
@@ -376,7 +381,7 @@ neobft_log_on_gap(struct neobft *r, struct outbox *out)
 		r->asked = r->top;
 		fetch_ahead(r, out);
 	} else {
-		fetch_say(r, to, r->top + 1, out);
+		fetch_say(r, to, r->top + 1, 0, out);
 	}
 	r->figures.gaps += r->gap_tries == 0;
 	r->gap_tries++;
@@ -389,7 +394,7 @@ neobft_log_on_fetch(struct neobft *r, const struct message_header *h, struct out
 	if (r->start.rank == 0 || h->view != r->start.life || h->seq <= r->start.number)
 		return;
 	uint64_t seq = neobft_slot_of(r, h->seq);
-	for (uint32_t i = 0; i < NEOBFT_FETCHED_MAX; i++, seq++) {
+	for (uint32_t i = 0; i < neobft_fetch_count(h, NEOBFT_FETCHED_MAX); i++, seq++) {
 		const struct message_header *ordered = neobft_log_read(r, seq);
 		if (ordered == NULL)
 			return;

@@ -141,6 +141,13 @@ struct begun_head {
 };
 static_assert(sizeof(struct begun_head) == 104, "no padding");
 
+/* A FETCH may ask for fewer numbers than `most`, in the first byte of its digest. */
+static inline uint32_t
+neobft_fetch_count(const struct message_header *h, uint32_t most)
+{
+	return h->digest[0] != 0 && h->digest[0] < most ? h->digest[0] : most;
+}
+
 /* The MACs for a wide cluster may not fit a frame. */
 static inline uint8_t
 neobft_tick_proof(const struct protocol_config *config)

@@ -390,7 +390,8 @@ on_fetch(struct sequencer *s, const struct message_header *h, struct outbox *out
 {
 	if (h->view != s->life || h->seq < s->first)
 		return;
-	for (uint64_t number = h->seq; number <= s->number && number - h->seq < SENT_AGAIN_MAX;
+	for (uint64_t number = h->seq;
+	     number <= s->number && number - h->seq < neobft_fetch_count(h, SENT_AGAIN_MAX);
 	     number++) {
 		uint64_t bytes = beside_requests(s) + kept_at(s, number)->size;
 		bool large = bytes > out->sends[out->sends_count].capacity;

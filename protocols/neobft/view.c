@@ -360,6 +360,8 @@ number_choose(const struct neobft *r, const struct source *s, uint64_t end)
 	if (s->last > first && r->backoff.doublings > 0)
 		first = s->last - ((s->last - first) >> (r->backoff.doublings - 1));
 	uint64_t most = (uint64_t)QUEUED_PER_CLIENT * r->me.config.slots_count;
+	/* A short log could spend a whole view on such copies. */
+	most = min_u64(most, max_u64(r->me.config.slots_count, 2 * r->interval));
 	if (s->last > first + most)
 		first = s->last - most;
 	if (r->start.rank == 0 || neobft_source(r) != next || s->life != r->start.life)

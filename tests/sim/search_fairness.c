@@ -444,7 +444,7 @@ sequencer_degrade(struct drawer *d)
 	uint64_t size = PICK(&d->random, 150, 1000, 1000);
 	search_earlier_faults_end(d);
 	step_now(d, STEPS_COUNT);
-	add(d, (struct fault){.kind = FAULT_LOAD, .amount = 8 * d->sim->options.clients});
+	add(d, (struct fault){.kind = FAULT_LOAD, .amount = 8ULL * d->sim->options.clients});
 	lasting_add(d, (struct fault){.kind = FAULT_CRASH,
 			   .from = several_of(d, d->replicas & ~victim, d->model->faults)});
 	lasting_add(d, (struct fault){.kind = FAULT_BLACK_HOLE,
@@ -458,6 +458,28 @@ sequencer_degrade(struct drawer *d)
 	    d, (struct fault){
 		   .kind = FAULT_SLOW, .from = d->all, .to = victim, .amount = distance_ns});
 	wait_ns(d, span(d, 16 * d->timeout_ns));
+}
+
+/* Without the leader's long frames, the majority needs a disk that is slow enough to seem hung. */
+static void
+slow_voter_add(struct drawer *d)
+{
+	replica_set leader = one_of(d, d->replicas);
+	replica_set slow = one_of(d, d->replicas & ~leader);
+	replica_set dead = several_of(d, d->replicas & ~leader & ~slow, d->model->faults - 1);
+	search_earlier_faults_end(d);
+	link_add(d, FAULT_LEADER, leader, leader, 0);
+	step_now(d, STEPS_COUNT);
+	load_begin(d);
+	if (dead != 0)
+		lasting_add(d, (struct fault){.kind = FAULT_CRASH, .from = dead});
+	link_add(d, FAULT_SLOW_DISK, slow, 0, PICK(&d->random, 4, 8) * d->timeout_ns);
+	lasting_add(d, (struct fault){.kind = FAULT_BLACK_HOLE,
+			   .from = leader,
+			   .to = d->all,
+			   .amount = 2 * sizeof(struct message_header) + below(d, 192)});
+	add(d, (struct fault){.kind = FAULT_FULL_LOAD, .amount = 2});
+	lasting_add(d, (struct fault){.kind = FAULT_CRASH, .from = leader});
 }
 
 static void
@@ -539,6 +561,9 @@ search_fairness_ending(struct drawer *d, bool liars_go_on)
 	if (d->sequencers != 0 && !d->model->byzantine && d->model->durable &&
 	    d->sim->options.clients <= FEW_CLIENTS && chance(d, 10))
 		slow_sole_leader_add(d);
+	else if (d->sequencers == 0 && !d->model->byzantine && d->model->durable &&
+		 d->sim->options.clients <= FEW_CLIENTS && chance(d, 6))
+		slow_voter_add(d);
 	else if (d->liars == 0 && d->model->faults > 1 && chance(d, 15))
 		rivals_degrade(d);
 	else if (d->liars == 0 && chance(d, d->model->faults > 1 ? 20 : 3))

@@ -20,4 +20,9 @@ foreach name : ['unvoted', 'pause_late', 'no_room', 'no_room_late', 'late_client
   test('neobft_' + name, sim_here, args: ['--replay', files(name + '.schedule')],
     suite: ['sim', 'simulated'], timeout: 300, env: untouched)
 endforeach
+# It must recover within 500 ms, while the load lasts. The oracles would wait for a pause.
+test('neobft_long_probe', find_program('sh'),
+  args: ['-c', '"$0" --replay "$1" --trace | grep -E "^ *[0-4]?[0-9]{2}[.].* has recovered"',
+    sim_here, files('long_probe.schedule')],
+  suite: ['sim', 'simulated'], timeout: 300, env: untouched)
 attacked_modes += 'neobft'

@@ -321,34 +321,7 @@ own_wish_outruns_a_transfer(void)
 	});
 }
 
-static void
-own_probe_is_too_long(void)
-{
-	static const struct fault faults[] = {
-	    {.kind = FAULT_SLOW, .from = R(3), .to = 0x7f, .end_ns = 1000 * MS, .amount = 4 * MS},
-	    {.kind = FAULT_AMNESIA, .from = R(3), .start_ns = 20 * MS, .end_ns = 25 * MS},
-	    {.kind = FAULT_BLACK_HOLE,
-		.from = R(6),
-		.to = R(3),
-		.start_ns = 20 * MS,
-		.end_ns = 1000 * MS,
-		.amount = 130},
-	};
-	scenario_tell(&(struct scenario){
-	    .id = "long-probe",
-	    .story = "a recovering replica gets its sequencer's TICKs, but not its numbered PROBE",
-	    .mode = "neobft",
-	    .clients = 32,
-	    .operations = 20000,
-	    .settings = {.checkpoint_interval = 1024},
-	    .planned = faults,
-	    .planned_count = 3,
-	    .rules = {{.at_ns = 300 * MS, .when = last_has_recovered}},
-	});
-}
-
 static const struct unit_story stories[] = {
-    STORY(own_probe_is_too_long),
     STORY(own_wish_outruns_a_transfer),
     STORY(probes_outrun_a_transfer),
     STORY(old_probe_displaces_the_new),

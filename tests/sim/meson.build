@@ -63,6 +63,7 @@ sim_library_sources = files(
   'rules.c',
   'scenario.c',
   'search.c',
+  'search_cluster.c',
   'search_draw.c',
   'search_fairness.c',
   'search_lies.c',

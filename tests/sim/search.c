@@ -32,7 +32,8 @@ enum {
 	ATTACKS_PART =
 	    4, /* attacks get one event for so many of the walks, whose events cost more */
 	CROWDS_PART = 8,	 /* of the effort goes to new clusters with many clients */
-	CROWDS_EVENTS = 4000000, /* but none of the first so many events */
+	LONG_LOGS_PART = 3,	 /* of those, behind a sequencer */
+	CROWDS_EVENTS = 4000000, /* no crowd gets any of the first so many events */
 	FORK_EVENTS = 2000,	 /* the cost of a fork, in events */
 	FAULTS_MAX = 8192,	 /* of a branch */
 	SECONDS_DEFAULT = 60,
@@ -331,7 +332,7 @@ walks_make(const struct sim_config *config)
 {
 	uint64_t resumed = 0;
 	uint64_t crowded = 0;
-	const uint64_t crowds_max = SEARCH_ATTACKS_FIRST - SEARCH_CROWDS_FIRST;
+	const uint64_t crowds_max = SEARCH_LONG_LOGS_FIRST - SEARCH_CROWDS_FIRST;
 	bool attacks = attack_applies(&config->protocol) && config->preset == PRESET_ALL;
 	for (; !is_over(); shared->walks++) {
 		struct parked *parked = parked_choose();
@@ -341,8 +342,10 @@ walks_make(const struct sim_config *config)
 			continue;
 		}
 		if (CROWDS_PART * crowded + CROWDS_EVENTS < effort) {
-			cluster_start(
-			    *config, SEARCH_CROWDS_FIRST + shared->clusters++ % crowds_max);
+			bool long_log = config->options.mode->sequenced &&
+					shared->clusters % LONG_LOGS_PART == 0;
+			uint64_t first = long_log ? SEARCH_LONG_LOGS_FIRST : SEARCH_CROWDS_FIRST;
+			cluster_start(*config, first + shared->clusters++ % crowds_max);
 			crowded += shared->effort - effort;
 			continue;
 		}

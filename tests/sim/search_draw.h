@@ -13,8 +13,10 @@ enum {
 	SEARCH_REPLICAS_MAX = 16,
 	SEARCH_SEEDS_APART =
 	    1000000, /* a cluster's seed is the search's times this, plus its number */
-	SEARCH_CROWDS_FIRST = 800000,  /* clusters from this number on have many clients */
-	SEARCH_ATTACKS_FIRST = 900000, /* clusters from this number on are those of attack.h */
+	SEARCH_CROWDS_FIRST = 800000,	 /* clusters from this number on have many clients */
+	SEARCH_LONG_LOGS_FIRST = 850000, /* and from this one on, behind a sequencer, long logs */
+	SEARCH_ATTACKS_FIRST = 900000,	 /* clusters from this number on are those of attack.h */
+	SEARCH_INTERVAL_FULL = 1024,	 /* the longest checkpoint interval that is drawn */
 };
 
 enum search_liars { SEARCH_LIARS_SILENT, SEARCH_LIARS_GO_ON };

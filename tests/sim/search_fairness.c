@@ -4,6 +4,7 @@
  * and other clients' load can prevent both. Or a cluster relies on that load to keep going, and
  * starves a client that asks alone. See search_moves.h.
  */
+#include "search_draw.h"
 #include "search_moves.h"
 
 enum {
@@ -211,18 +212,28 @@ laggard_hinder(struct drawer *d, replica_set laggard, uint64_t timeouts)
 		   .amount = timeouts * d->timeout_ns});
 }
 
-static void
-heartbeats_withhold(struct drawer *d)
+/* 0: the mode has no such message. */
+static uint8_t
+type_named(const struct drawer *d, const char *wanted)
 {
 	const struct protocol_traits *known = d->sim->config->protocol.known;
 	for (uint8_t type = MESSAGE_PROTOCOL; type < known->types_end; type++) {
 		const char *name = known->type_name(type);
-		if (name != NULL && strcmp(name, "HEARTBEAT") == 0)
-			add(d, (struct fault){.kind = FAULT_UNHEARD,
-				   .type = type,
-				   .from = d->liars,
-				   .to = d->replicas & ~d->liars});
+		if (name != NULL && strcmp(name, wanted) == 0)
+			return type;
 	}
+	return 0;
+}
+
+static void
+heartbeats_withhold(struct drawer *d)
+{
+	uint8_t type = type_named(d, "HEARTBEAT");
+	if (type != 0)
+		add(d, (struct fault){.kind = FAULT_UNHEARD,
+			   .type = type,
+			   .from = d->liars,
+			   .to = d->replicas & ~d->liars});
 }
 
 /* Liars that vote only in their own views make all others depend on the laggard. */
@@ -269,6 +280,14 @@ desertion_add(struct drawer *d, replica_set laggard)
 	for (f.type = MESSAGE_PROTOCOL; f.type < known->types_end; f.type++) {
 		if ((sim_type_mask(f.type) & known->stages[1]) != 0 && chance(d, 60))
 			lasting_add(d, f);
+	}
+	/* A STATUS tells who is there and who lags. Liars withhold theirs, or replay old ones. */
+	f = (struct fault){.type = type_named(d, "STATUS"), .from = d->liars};
+	if (f.type != 0 && chance(d, 50)) {
+		f.kind = PICK(&d->random, FAULT_SILENT, FAULT_SILENT, FAULT_REPLAY_FLOOD);
+		f.to = f.kind == FAULT_SILENT ? d->replicas : laggard;
+		f.amount = f.kind == FAULT_SILENT ? 1000 : 0;
+		lasting_add(d, f);
 	}
 	link_add(d, FAULT_ONE_WAY, laggard, d->liars, 0);
 }
@@ -435,6 +454,16 @@ sequencer_overlook(struct drawer *d)
 	add(d, (struct fault){.kind = FAULT_AMNESIA, .from = victim, .end_ns = d->model->delay_ns});
 }
 
+static void
+distance_add(struct drawer *d, replica_set replica, uint64_t distance_ns)
+{
+	struct fault f = {.kind = FAULT_SLOW, .from = replica, .to = d->all, .amount = distance_ns};
+	lasting_add(d, f);
+	f.from = d->all;
+	f.to = replica;
+	lasting_add(d, f);
+}
+
 /* A sequencer's long frames miss a distant replica, which the quorum needs while a crowd asks. */
 static void
 sequencer_degrade(struct drawer *d)
@@ -451,13 +480,50 @@ sequencer_degrade(struct drawer *d)
 			   .from = one_of(d, d->sequencers),
 			   .to = victim,
 			   .amount = size});
-	lasting_add(
-	    d, (struct fault){
-		   .kind = FAULT_SLOW, .from = victim, .to = d->all, .amount = distance_ns});
-	lasting_add(
-	    d, (struct fault){
-		   .kind = FAULT_SLOW, .from = d->all, .to = victim, .amount = distance_ns});
+	distance_add(d, victim, distance_ns);
 	wait_ns(d, span(d, 16 * d->timeout_ns));
+}
+
+/* A distant replica misses most of a long log, and then the quorum needs it. */
+static void
+gap_open(struct drawer *d)
+{
+	replica_set victim = one_of(d, d->replicas);
+	uint64_t distance_ns = d->timeout_ns / SWARM_DISTANT_PART >> below(d, 2);
+	search_earlier_faults_end(d);
+	step_now(d, 2);
+	link_add(d, FAULT_PARTITION, victim, d->all, 0);
+	uint64_t missed = PICK(&d->random, 1, 2, 3) * (uint64_t)SEARCH_INTERVAL_FULL / 2;
+	add(d, (struct fault){.kind = FAULT_LOAD, .amount = missed});
+	wait_ns(d, 2 * d->timeout_ns);
+	step_now(d, STEPS_COUNT);
+	add(d, (struct fault){.kind = FAULT_LOAD, .amount = 8ULL * d->sim->options.clients});
+	lasting_add(d, (struct fault){.kind = FAULT_CRASH,
+			   .from = several_of(d, d->replicas & ~victim, d->model->faults)});
+	distance_add(d, victim, distance_ns);
+}
+
+/* The timeout has grown while f replicas are deaf. Then another one loses its sequencer. */
+static void
+deaf_bystanders_add(struct drawer *d)
+{
+	replica_set deaf = several_of(d, d->replicas, d->model->faults);
+	replica_set healthy = d->replicas & ~deaf;
+	search_earlier_faults_end(d);
+	step_now(d, 2);
+	link_add(d, FAULT_SLOW, d->replicas, d->replicas, PICK(&d->random, 6, 10) * d->timeout_ns);
+	uint64_t operations = PICK(&d->random, 1, 32) * (uint64_t)d->sim->options.clients;
+	add(d, (struct fault){.kind = FAULT_LOAD, .amount = operations});
+	/* They may have heard of some failed views. */
+	wait_ns(d, PICK(&d->random, 0, 25, 40) * d->timeout_ns);
+	lasting_add(d, (struct fault){.kind = FAULT_ONE_WAY, .from = d->all, .to = deaf});
+	wait_ns(d, (100 + below(d, 100)) * d->timeout_ns);
+	wait_ns(d, (8 + below(d, 16)) * d->timeout_ns);
+	lasting_add(d,
+	    (struct fault){
+		.kind = FAULT_ONE_WAY, .from = one_of(d, d->sequencers), .to = one_of(d, healthy)});
+	add(d, (struct fault){.kind = FAULT_LOAD, .amount = 4ULL * d->sim->options.clients});
+	wait_ns(d, span(d, 4 * d->timeout_ns));
 }
 
 /* Without the leader's long frames, the majority needs a disk that is slow enough to seem hung. */
@@ -469,15 +535,41 @@ slow_voter_add(struct drawer *d)
 	replica_set dead = several_of(d, d->replicas & ~leader & ~slow, d->model->faults - 1);
 	search_earlier_faults_end(d);
 	link_add(d, FAULT_LEADER, leader, leader, 0);
+	/* The slow replica may be cut off from the leader, and never learn that its disk recovered.
+	 */
+	bool cut = chance(d, 30);
+	if (cut) {
+		step_now(d, 2);
+		link_add(d, FAULT_SLOW_DISK, d->replicas, 0, 3 * d->timeout_ns);
+		add(d,
+		    (struct fault){.kind = FAULT_LOAD, .amount = 6ULL * d->sim->options.clients});
+		wait_ns(d, (30 + below(d, 50)) * d->timeout_ns);
+	}
 	step_now(d, STEPS_COUNT);
-	load_begin(d);
+	if (!cut && chance(d, 80))
+		load_begin(d);
 	if (dead != 0)
 		lasting_add(d, (struct fault){.kind = FAULT_CRASH, .from = dead});
-	link_add(d, FAULT_SLOW_DISK, slow, 0, PICK(&d->random, 4, 8) * d->timeout_ns);
-	lasting_add(d, (struct fault){.kind = FAULT_BLACK_HOLE,
-			   .from = leader,
-			   .to = d->all,
-			   .amount = 2 * sizeof(struct message_header) + below(d, 192)});
+	uint64_t write_ns = PICK(&d->random, 4, 8, 15) * d->timeout_ns;
+	link_add(d, FAULT_SLOW_DISK, slow, 0, write_ns);
+	if (chance(d, 40))
+		link_add(d, FAULT_SLOW_DISK, leader, 0, write_ns / (2 + below(d, 10)));
+	struct fault hole = {.kind = FAULT_BLACK_HOLE,
+	    .from = leader,
+	    .to = d->replicas & ~slow,
+	    .amount = 2 * sizeof(struct message_header) + below(d, 192)};
+	/* The slow replica may have the longer log, so that no other can lead. */
+	if (chance(d, 50)) {
+		step_now(d, 1);
+		add(d, hole);
+		add(d, (struct fault){.kind = FAULT_LOAD, .amount = d->sim->options.clients});
+		step_now(d, STEPS_COUNT);
+		d->step.lag_ns = span(d, 3 * d->timeout_ns);
+	}
+	hole.to = d->all;
+	lasting_add(d, hole);
+	if (cut)
+		lasting_add(d, (struct fault){.kind = FAULT_PARTITION, .from = leader, .to = slow});
 	add(d, (struct fault){.kind = FAULT_FULL_LOAD, .amount = 2});
 	lasting_add(d, (struct fault){.kind = FAULT_CRASH, .from = leader});
 }
@@ -503,7 +595,7 @@ hindrances_add(struct drawer *d, bool liars_go_on)
 	uint64_t late = degrades ? 1 + below(d, 2) : PICK(&d->random, 1, 2, 4, 8, 14, 20, 40);
 	/* Beside a liar, it should often outlast the longest view. */
 	if (shields && chance(d, 40))
-		late = PICK(&d->random, 20, 40, 40);
+		late = PICK(&d->random, 20, 40, 80);
 	replica_set laggard = 0;
 	if (shields || chance(d, degrades ? 25 : 12)) {
 		laggard = one_of(d, d->replicas & ~d->liars & ~replica);
@@ -558,8 +650,11 @@ hindrances_add(struct drawer *d, bool liars_go_on)
 void
 search_fairness_ending(struct drawer *d, bool liars_go_on)
 {
-	if (d->sequencers != 0 && !d->model->byzantine && d->model->durable &&
-	    d->sim->options.clients <= FEW_CLIENTS && chance(d, 10))
+	if (d->sim->options.checkpoint_interval == SEARCH_INTERVAL_FULL && d->sequencers != 0 &&
+	    d->liars == 0 && chance(d, 70))
+		gap_open(d);
+	else if (d->sequencers != 0 && !d->model->byzantine && d->model->durable &&
+		 d->sim->options.clients <= FEW_CLIENTS && chance(d, 10))
 		slow_sole_leader_add(d);
 	else if (d->sequencers == 0 && !d->model->byzantine && d->model->durable &&
 		 d->sim->options.clients <= FEW_CLIENTS && chance(d, 6))
@@ -571,6 +666,9 @@ search_fairness_ending(struct drawer *d, bool liars_go_on)
 	else if (d->liars == 0 && set_count(d->sequencers) > 1 && d->model->byzantine &&
 		 chance(d, 16))
 		(chance(d, 50) ? sequencer_overlook : sequencer_degrade)(d);
+	else if (d->liars == 0 && set_count(d->sequencers) > 1 && d->model->byzantine &&
+		 d->sim->options.clients <= FEW_CLIENTS && chance(d, 12))
+		deaf_bystanders_add(d);
 	else
 		hindrances_add(d, liars_go_on);
 }

@@ -7,6 +7,7 @@
 enum {
 	ROLLING_MAX = 8,
 	LEAPS_MAX = 40,
+	RESTARTS_MAX = 38,
 	RETRY_TIMEOUTS = 7,	 /* within which each client asks again */
 	STEPS_OUTLASTED = 31,	 /* by any fault that a step ends */
 	TIMEOUTS_OUTLASTED = 12, /* by any other, and by the messages that it delays */
@@ -263,7 +264,19 @@ search_disks_ending(struct drawer *d)
 	add(d, (struct fault){.kind = FAULT_SLOW_DISK,
 		   .from = chance(d, 50) ? ROLE_BACKUPS : d->replicas,
 		   .amount = write_ns});
+	/* Under load the journal is full, so a leader whose disk hangs no longer reads its input.
+	 */
+	bool hangs = !d->model->byzantine && random_mix(d->sim->config->seed) % 3 == 0;
+	if (hangs)
+		add(d,
+		    (struct fault){.kind = FAULT_LOAD, .amount = 32ULL * d->sim->options.clients});
 	wait_ns(d, (2 + below(d, 24)) * write_ns);
+	if (hangs) {
+		lasting_add(d, (struct fault){.kind = FAULT_SLOW_DISK,
+				   .from = ROLE_LEADER,
+				   .amount = OPEN_TIMEOUTS * d->timeout_ns});
+		return;
+	}
 	if (chance(d, 75))
 		lasting_add(
 		    d, (struct fault){.kind = FAULT_ONE_WAY, .from = d->all, .to = ROLE_LEADER});
@@ -317,6 +330,20 @@ transfer_prolong(struct drawer *d)
 	wait_for(d, CUE_FETCHING);
 }
 
+/* So many views end early, though each could serve, that replicas blame liars: see churn.h. */
+static void
+sequencers_churn(struct drawer *d)
+{
+	for (uint64_t left = RESTARTS_MAX - below(d, 8); left > 0; left--) {
+		step_now(d, 1);
+		d->step.lag_ns = 5 * d->timeout_ns;
+		add(d, (struct fault){.kind = FAULT_AMNESIA,
+			   .from = d->sequencers,
+			   .end_ns = d->model->delay_ns});
+		add(d, (struct fault){.kind = FAULT_LOAD, .amount = d->sim->options.clients});
+	}
+}
+
 /* Failure detectors have long been wrong, and grown lenient, when a disk hangs. */
 static void
 hang_after_bursts(struct drawer *d)
@@ -363,6 +390,11 @@ search_outage_ending(struct drawer *d)
 	bool fetches = !cut && chance(d, 25);
 	if (fetches)
 		transfer_prolong(d);
+	if (fetches && d->sequencers != 0 && d->model->byzantine &&
+	    d->step.step + RESTARTS_MAX < UINT8_MAX - STEPS_OUTLASTED && chance(d, 50)) {
+		sequencers_churn(d);
+		return;
+	}
 	bool hangs = !cut && !fetches && d->model->durable && chance(d, 50);
 	if (hangs && chance(d, 20)) {
 		hang_after_bursts(d);

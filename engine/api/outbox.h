@@ -20,6 +20,7 @@ enum {
 	OUTBOX_DELIVERIES_MAX = 64,
 	OUTBOX_COMPLETIONS_MAX = 128,
 	OUTBOX_NOTES_MAX = 16,
+	OUTBOX_KEEPS_MIN = 8,	 /* messages for the journal that a burst may have, about */
 	ENVELOPE_SIZE_MIN = 512, /* every envelope holds a message of this many bytes */
 };
 
@@ -277,6 +278,13 @@ outbox_keep_lazily(struct outbox *out, const struct message_header *header, cons
 		return;
 	check(out->keeps_ready > 0);
 	out->keeps_ready = out->keep(out->keeper, header, rest, false);
+}
+
+/* Is the journal nearly full? The engine may then hold back all input, while timers still fire. */
+static inline bool
+outbox_journal_is_behind(const struct outbox *out)
+{
+	return out->keep != NULL && out->keeps_ready < OUTBOX_KEEPS_MIN;
 }
 
 /* Names all that outbox_keep() has been given so far. */

@@ -39,7 +39,6 @@
 enum {
 	REPLICA_RECALLS_MAX = 256,  /* cached replies asked for and not yet looked up */
 	REPLICA_READS_MAX = 256,    /* read-only operations of a burst */
-	REPLICA_KEEPS_MIN = 8,	    /* messages for the journal that a burst may have, about */
 	REPLICA_TRANSFERS_MAX = 64, /* messages of state transfer sent in a burst */
 };
 
@@ -284,7 +283,7 @@ replica_final(const struct replica *r)
 static inline bool
 replica_takes_more(const struct replica *r)
 {
-	return r->archive.journal == NULL || r->shard->outbox.keeps_ready >= REPLICA_KEEPS_MIN;
+	return r->archive.journal == NULL || r->shard->outbox.keeps_ready >= OUTBOX_KEEPS_MIN;
 }
 
 /*

@@ -53,10 +53,20 @@ question(const struct vitals *v, enum vitals_kind kind)
 	};
 }
 
+/*
+ * A replica reads no probes while its journal is behind. If that keeps happening beside faster
+ * disks, its own probes repeat its last answer, which tells it from one that is dead or cut off.
+ */
 void
 vitals_ask(struct vitals *v, struct outbox *out)
 {
-	vitals_send(v, member_others(v->me), question(v, VITALS_ASK), out);
+	struct vitals_probe ask = question(v, VITALS_ASK);
+	if (outbox_journal_is_behind(out) && v->false_hangs >= FALSE_HANGS_MAX && v->fit &&
+	    v->lag.busy_ns != 0 && !vitals_disk_hangs(v)) {
+		ask.fit = 1;
+		ask.disk_ns = v->disk_ns;
+	}
+	vitals_send(v, member_others(v->me), ask, out);
 	if (v->timed)
 		clocks_probed(&v->clocks);
 }
@@ -233,16 +243,49 @@ vitals_disk_hangs(const struct vitals *v)
 	return me->now_ns - v->lag.busy_ns > SLOW_TIMEOUTS * me->config.view_timeout_ns + usual_ns;
 }
 
+/*
+ * Old answers count, since none may have been read meanwhile. But a peer that has fallen silent
+ * while others answered may have become fast.
+ */
+static bool
+majority_beats(const struct vitals *v, uint64_t latency_ns)
+{
+	uint64_t latest_ns = 0;
+	for (uint32_t i = 0; i < v->me->config.replicas_count; i++)
+		latest_ns = max_u64(latest_ns, v->peers[i].answered_ns);
+	replica_set faster = 0;
+	for (replica_set left = member_others(v->me); left != 0; left &= left - 1) {
+		const struct vitals_peer *peer = &v->peers[set_first(left)];
+		if (peer->disk_ns < latency_ns || vitals_alive_ns(v, peer->answered_ns) < latest_ns)
+			faster |= left & -left;
+	}
+	return quorum_count(faster) >= v->me->quorum;
+}
+
+/*
+ * Counts the writes that were slow enough to pass for hung, beside a majority with far faster
+ * disks. Latencies vary, so the count ends only once that majority is hardly faster. Sequenced
+ * modes have a last resort instead.
+ */
+static void
+false_hangs_count(struct vitals *v, uint64_t latency_ns)
+{
+	const struct protocol_config *config = &v->me->config;
+	bool outpaced = latency_ns > SLOW_TIMEOUTS * config->view_timeout_ns &&
+			majority_beats(v, latency_ns / SLOW_FACTOR);
+	if (latency_ns < config->view_timeout_ns || config->sequencers_count > 0 ||
+	    !majority_beats(v, latency_ns / 2))
+		v->false_hangs = 0;
+	else if (v->false_hangs < FALSE_HANGS_MAX && (outpaced || vitals_disk_hangs(v)))
+		v->false_hangs++;
+}
+
 /* The leader's journal limits the whole service, so it resigns if a majority would do better. */
 static replica_set
 disk_judge(struct vitals *v, uint64_t latency_ns, bool leads)
 {
 	const struct member *me = v->me;
-	/* Sequenced modes have a last resort for this. */
-	if (latency_ns < me->config.view_timeout_ns || me->config.sequencers_count > 0)
-		v->false_hangs = 0;
-	else if (v->false_hangs < FALSE_HANGS_MAX && vitals_disk_hangs(v))
-		v->false_hangs++;
+	false_hangs_count(v, latency_ns);
 	v->disk_due_ns = 0;
 	v->disk_pending = 0;
 	v->disk_ns = v->disk_replaced ? latency_ns : v->disk_ns + latency_ns / 4 - v->disk_ns / 4;
@@ -297,6 +340,12 @@ vitals_take(
 	case VITALS_ASK:
 		/* All keep readings: the leader that one succeeds may be the tie-breaker. */
 		v->timed |= probe.timed != 0;
+		if (probe.fit != 0) {
+			peer->answered_ns = peer->fit_ns = event->now_ns;
+			peer->disk_ns = probe.disk_ns;
+			peer->abstains = false;
+		}
+		v->fit = role.fit;
 		probe.kind = VITALS_ANSWER;
 		probe.clock.wall_us = event->wall_us;
 		probe.disk_ns = v->disk_ns;

@@ -27,11 +27,11 @@ enum vitals_others {
 /* The body of a probe. */
 struct vitals_probe {
 	struct clocks_answer clock;
-	uint64_t disk_ns; /* ANSWER: the sender's mean disk latency */
+	uint64_t disk_ns; /* ANSWER, and ASK with `fit`: the sender's mean disk latency */
 	uint64_t value;	  /* ASK: 1 + the sender's view, or 0; ANSWER: 1 if it abstains */
 	uint32_t kind;
 	uint16_t timed; /* ASK: clients use the agreed time */
-	uint16_t fit;	/* ANSWER: the sender could lead */
+	uint16_t fit;	/* the sender could lead; in an ASK only if it reads no input */
 };
 static_assert(sizeof(struct vitals_probe) == 48, "no padding");
 
@@ -48,6 +48,7 @@ struct vitals {
 	const struct member *me;
 	uint8_t type; /* of the probe message */
 	bool timed; /* set by the owner: clients use the agreed time, so `clocks` is kept current */
+	bool fit;   /* as in its last answer */
 	bool disk_replaced;    /* the next sample replaces the mean */
 	uint8_t false_hangs;   /* writes that seemed to hang, since the disk was last quick */
 	uint32_t resignations; /* times that the disk was found too slow; each doubles the wait */

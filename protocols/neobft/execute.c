@@ -267,14 +267,19 @@ neobft_execute_undo(struct neobft *r, struct outbox *out)
 void
 neobft_execute_fetch(struct neobft *r, const struct vote *target, struct outbox *out)
 {
+	/* Views without requests begin with the same state, whose transfer goes on. */
+	bool same = r->fetching.seq == target->seq && r->fetching.seq != 0 && !r->arrived &&
+		    digest_equal(r->fetching.state32, target->state32);
+	r->fetching = *target;
+	r->moving = true;
+	r->starting = false;
+	if (same)
+		return;
 	struct delivery *d = outbox_deliver(out);
 	d->kind = DELIVERY_TRANSFER;
 	d->supersedes = true; /* a later view may bypass a fetched beginning */
 	d->seq = target->seq;
 	memcpy(d->digest, target->state32, 32);
-	r->fetching = *target;
-	r->moving = true;
-	r->starting = false;
 	r->figures.transfers++;
 }
 

@@ -52,7 +52,11 @@ enum neobft_type {
 struct standing {
 	uint64_t rank;
 	uint64_t stable;
-	uint64_t hears; /* mask of the replicas heard lately; 0 if the sender cannot lead */
+	/*
+	 * Mask of the replicas heard lately; none if the sender cannot lead. Its own bit says that
+	 * it fetches a state.
+	 */
+	uint64_t hears;
 	/*
 	 * Not 0: it overtakes the sender's lagging disk, so only `hears` counts. The value is that
 	 * lag in nanoseconds; earlier releases send 1.

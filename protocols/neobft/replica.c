@@ -115,6 +115,9 @@ status_say(const struct neobft *r, bool early, struct outbox *out)
 		if (read_ns <= r->peers[i].heard_ns + gap_ns + 2 * r->me.config.view_timeout_ns)
 			hears |= replica_bit(i);
 	}
+	hears &= member_others(&r->me);
+	if (r->fetching.seq != 0)
+		hears |= replica_bit(r->me.config.self);
 	struct wide_standing said = {
 	    {r->start.rank, r->stable, set_lower(hears), r->me.now_ns - read_ns}, set_upper(hears)};
 	struct draft draft = {
@@ -142,8 +145,11 @@ on_status(struct neobft *r, const struct message *m, struct outbox *out)
 	leniency_gaps_note(&r->leniency, &p->gaps, &r->me, p->heard_ns);
 	p->heard_ns = r->me.now_ns;
 	p->executed = h->seq;
-	if (set_has(set_join(standing.hears, said.hears_upper), r->me.config.self))
+	replica_set hears = set_join(standing.hears, said.hears_upper);
+	if (set_has(hears, r->me.config.self))
 		p->linked_ns = r->me.now_ns;
+	if (set_has(hears, h->sender))
+		p->fetching_ns = r->me.now_ns;
 	if (standing.early != 0) {
 		p->lagged_ns = r->me.now_ns;
 		p->lag_ns = max_u64(p->lag_ns, standing.early == 1 ? TIME_NEVER : standing.early);

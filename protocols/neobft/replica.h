@@ -100,6 +100,7 @@ struct peer {
 	uint64_t executed;    /* by its last STATUS */
 	uint64_t heard_ns;    /* when that came */
 	uint64_t linked_ns;   /* when it last said that it hears this replica and can lead */
+	uint64_t fetching_ns; /* when it last said that it fetches a state; 0: never */
 	uint64_t lagged_ns;   /* when it last sent an early STATUS; 0: never */
 	uint64_t answered_ns; /* when its STATUS was last answered */
 	uint64_t asked_rank;  /* of the STATUS last answered */

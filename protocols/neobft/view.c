@@ -50,17 +50,19 @@ is_laggard(const struct neobft *r)
 	return r->fetching.seq != 0 && r->backoff.doublings == BACKOFF_DOUBLINGS_MAX;
 }
 
-/* While a checkpoint waits: the live replicas, even deaf ones, that lack the starting state. */
+/* While a view change or a checkpoint waits: those, even deaf, that fetch a starting state. */
 static replica_set
 laggards_find(const struct neobft *r)
 {
 	replica_set laggards = 0;
-	if (!r->active || r->voted <= r->stable || r->backoff.doublings < BACKOFF_DOUBLINGS_MAX)
+	bool waits = !r->active || r->voted > r->stable;
+	if (!waits || r->backoff.doublings < BACKOFF_DOUBLINGS_MAX)
 		return 0;
 	for (replica_set left = member_others(&r->me); left != 0; left &= left - 1) {
 		const struct peer *p = &r->peers[set_first(left)];
-		uint64_t heard_ns = min_u64(p->heard_ns + gaps_ns(&p->gaps), r->me.now_ns);
-		if (leniency_trusts(&r->me, heard_ns) && p->executed < r->start.seq)
+		uint64_t heard_ns = min_u64(p->fetching_ns + gaps_ns(&p->gaps), r->me.now_ns);
+		bool fetches = p->fetching_ns != 0 && leniency_trusts(&r->me, heard_ns);
+		if (fetches && p->executed < r->start.seq)
 			laggards |= left & -left;
 	}
 	return laggards;
@@ -69,12 +71,12 @@ laggards_find(const struct neobft *r)
 /*
  * A liar can help to begin each view and then withhold its votes. Every view then needs a whole
  * state transfer, whose length has no bound, so the timeout keeps doubling. It must do so at the
- * laggard too, whose WISH the liar would join.
+ * laggard too, whose WISH the liar would join. A view that never begins leaves the state as it is.
  */
 static bool
 awaits_laggard(const struct neobft *r)
 {
-	return is_laggard(r) || laggards_find(r) != 0;
+	return is_laggard(r) || (r->active && laggards_find(r) != 0);
 }
 
 /* Of a view that can succeed. */
@@ -547,7 +549,9 @@ static replica_set
 staying_find(const struct neobft *r)
 {
 	replica_set staying = 0;
-	replica_set laggards = laggards_find(r);
+	/* A leader that fetches a state begins no view. */
+	replica_set unfit = r->active ? 0 : replica_bit((uint32_t)neobft_leader(r));
+	replica_set laggards = laggards_find(r) & ~unfit;
 	for (uint32_t i = 0; i < r->me.config.replicas_count; i++) {
 		if ((may_take_part(r, i) || set_has(laggards, i)) && r->peers[i].wish <= r->me.view)
 			staying |= replica_bit(i);

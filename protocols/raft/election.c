@@ -61,12 +61,7 @@ predecessors(const struct raft *r)
 static uint64_t
 slowest_voter_ns(const struct raft *r)
 {
-	/* The winner of this term may be mute until its first write is done. */
-	bool awaited = r->leader == RAFT_NOBODY && r->voted_for != RAFT_NOBODY;
-	uint64_t write_ns = awaited ? r->vitals.peers[r->voted_for].disk_ns : 0;
-	return suspects(r) != 0
-		   ? max_u64(write_ns, vitals_others_ns(&r->vitals, suspects(r), VITALS_VOTERS))
-		   : 0;
+	return suspects(r) != 0 ? vitals_others_ns(&r->vitals, suspects(r), VITALS_VOTERS) : 0;
 }
 
 /* Suspects get no pre-vote until all others could have had an election. */

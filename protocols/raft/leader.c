@@ -299,6 +299,14 @@ stall_watch(struct raft *r)
 	l->executed = r->apply.executed;
 }
 
+/* Repeats wait for the no-op's write. If they took all envelopes, no probe would be answered. */
+static bool
+repeats_pile_up(const struct raft *r, const struct outbox *out)
+{
+	return disk_lag_is_long(&r->vitals.lag, &r->me) && out->progress != NULL &&
+	       out->progress(out->keeper).durable < outbox_awaited(out);
+}
+
 void
 raft_leader_tick(struct raft *r, struct outbox *out)
 {
@@ -312,9 +320,11 @@ raft_leader_tick(struct raft *r, struct outbox *out)
 	bool all = r->tick % RAFT_RESEND_TICKS == 0 || l->commit_sent < r->log.committed ||
 		   r->reads.confirmed < l->round;
 	replica_set behind = progress_behind(&l->progress, &r->log) | l->successor;
-	raft_heartbeat(r, all ? member_others(&r->me) : behind, out);
-	if (l->progress.match[r->me.config.self] < r->log.last)
-		own_log_count(r, out);
+	if (r->tick % RAFT_TICKS_PER_TIMEOUT == 0 || !repeats_pile_up(r, out)) {
+		raft_heartbeat(r, all ? member_others(&r->me) : behind, out);
+		if (l->progress.match[r->me.config.self] < r->log.last)
+			own_log_count(r, out);
+	}
 	if (vitals_disk_is_slow(&r->vitals))
 		vitals_ask(&r->vitals, out);
 }

@@ -142,23 +142,10 @@ usual_alive_ns(const struct vr *r)
 				  heard_ns + timeouts * r->me.config.view_timeout_ns));
 }
 
-/* After a round of failed views, the only primary that can serve may be mute during a write. */
-static uint64_t
-first_write_ns(const struct vr *r)
-{
-	const struct vitals_peer *primary = &r->vitals.peers[vr_primary(r)];
-	if (r->hooks.sequenced || !r->failed_leading ||
-	    r->backoff.doublings < BACKOFF_DOUBLINGS_MAX || vr_leads(r) || r->active ||
-	    primary->abstains || primary->fit_ns != primary->answered_ns ||
-	    primary->disk_ns > WRITE_TIMEOUTS_MAX * r->me.config.view_timeout_ns)
-		return 0;
-	return primary->answered_ns + SILENT_WRITES * primary->disk_ns;
-}
-
 uint64_t
 vr_probe_alive_ns(const struct vr *r)
 {
-	return max_u64(max_u64(usual_alive_ns(r), slow_leader_ns(r)), first_write_ns(r));
+	return max_u64(usual_alive_ns(r), slow_leader_ns(r));
 }
 
 void

@@ -277,9 +277,23 @@ desertion_add(struct drawer *d, replica_set laggard)
 		f.amount = PICK(&d->random, 10, 30) * d->timeout_ns;
 	}
 	f.to = d->replicas;
+	/* Or only one replica gets them, and so believes that nobody is needed. */
+	if (f.kind == FAULT_LATE && chance(d, 40))
+		f.to = one_of(d, d->replicas & ~d->liars & ~laggard);
+	struct fault rest = {
+	    .kind = FAULT_SILENT, .from = d->liars, .to = d->replicas & ~f.to, .amount = 1000};
 	for (f.type = MESSAGE_PROTOCOL; f.type < known->types_end; f.type++) {
-		if ((sim_type_mask(f.type) & known->stages[1]) != 0 && chance(d, 60))
-			lasting_add(d, f);
+		if ((sim_type_mask(f.type) & known->stages[1]) == 0 || !chance(d, 60))
+			continue;
+		lasting_add(d, f);
+		rest.type = f.type;
+		if (rest.to != 0)
+			lasting_add(d, rest);
+	}
+	rest.type = type_named(d, "STABLE");
+	if (rest.to != 0 && rest.type != 0) {
+		rest.to = d->replicas;
+		lasting_add(d, rest);
 	}
 	/* A STATUS tells who is there and who lags. Liars withhold theirs, or replay old ones. */
 	f = (struct fault){.type = type_named(d, "STATUS"), .from = d->liars};

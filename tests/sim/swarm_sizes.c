@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The cluster and the capacities of a swarm run. See swarm.h. One thread. */
 #include "engine/kv/kv_commands.h"
+#include "search_draw.h"
 #include "swarm.h"
 
 enum {
@@ -151,6 +152,10 @@ swarm_capacities_draw(struct sim *sim)
 	struct random r;
 	random_init(&r, sim->config->seed, STREAM_CAPACITIES);
 	sim->lane_ns = 10 * sim->around.service_ns;
+	/* With a few small buffers, a long log would arrive a few entries per retry. */
+	sim->around.journal_roomy |=
+	    sim->config->search && sim->options.mode->sequenced &&
+	    sim->config->seed % SEARCH_SEEDS_APART >= SEARCH_LONG_LOGS_FIRST;
 	if (PICK(&r, 0, 0, 0, 1) && plan->executor.undo_count > 0)
 		plan->executor.undo_count = PICK(&r, 4, 16, 64);
 	/* The least that plan_make() gives, where messages are large. */

@@ -16,7 +16,7 @@ enum {
 	GAP_PART = 4,	    /* of the gap between a link's bursts: its least round trip */
 	DISK_PENDING_MAX = 16,
 	RESIGNATIONS_MAX = 8,
-	FALSE_HANGS_MAX = 2,
+	FALSE_HANGS_MAX = 4, /* by then the peers' means show it if their disks are slow too */
 };
 
 void
@@ -245,7 +245,7 @@ vitals_disk_hangs(const struct vitals *v)
 
 /*
  * Old answers count, since none may have been read meanwhile. But a peer that has fallen silent
- * while others answered may have become fast.
+ * while others answered, for longer than its disk explains, may have become fast.
  */
 static bool
 majority_beats(const struct vitals *v, uint64_t latency_ns)
@@ -256,7 +256,9 @@ majority_beats(const struct vitals *v, uint64_t latency_ns)
 	replica_set faster = 0;
 	for (replica_set left = member_others(v->me); left != 0; left &= left - 1) {
 		const struct vitals_peer *peer = &v->peers[set_first(left)];
-		if (peer->disk_ns < latency_ns || vitals_alive_ns(v, peer->answered_ns) < latest_ns)
+		uint64_t due_ns =
+		    vitals_alive_ns(v, peer->answered_ns) + MUTE_WRITES * peer->disk_ns;
+		if (peer->disk_ns < latency_ns || due_ns < latest_ns)
 			faster |= left & -left;
 	}
 	return quorum_count(faster) >= v->me->quorum;

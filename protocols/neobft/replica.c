@@ -163,6 +163,7 @@ on_status(struct neobft *r, const struct message *m, struct outbox *out)
 	p->stuck_ns = 0;
 	p->lag_ns = 0;
 	p->rank = max_u64(p->rank, standing.rank); /* a liar may replay an old one */
+	p->stable_seq = max_u64(p->stable_seq, standing.stable);
 	r->behind |= standing.rank > r->start.rank;
 	/* Answers wait for the disk, and would use up the envelopes that an early STATUS needs. */
 	if (disk_lag_is_long(&r->lag, &r->me) &&

@@ -97,6 +97,7 @@ struct peer {
 	struct gaps gaps;
 	uint64_t wish;
 	uint64_t rank;	      /* of its log: the highest that a STATUS has told */
+	uint64_t stable_seq;  /* likewise, of its stable checkpoints */
 	uint64_t executed;    /* by its last STATUS */
 	uint64_t heard_ns;    /* when that came */
 	uint64_t linked_ns;   /* when it last said that it hears this replica and can lead */

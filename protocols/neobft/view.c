@@ -50,13 +50,22 @@ is_laggard(const struct neobft *r)
 	return r->fetching.seq != 0 && r->backoff.doublings == BACKOFF_DOUBLINGS_MAX;
 }
 
+/* A liar may have shown its vote to this replica alone, and the others still need the laggard's. */
+static bool
+checkpoint_waits(const struct neobft *r)
+{
+	uint32_t informed = 1;
+	for (replica_set left = member_others(&r->me); left != 0; left &= left - 1)
+		informed += r->peers[set_first(left)].stable_seq >= r->stable;
+	return r->voted > r->stable || informed < r->me.quorum;
+}
+
 /* While a view change or a checkpoint waits: those, even deaf, that fetch a starting state. */
 static replica_set
 laggards_find(const struct neobft *r)
 {
 	replica_set laggards = 0;
-	bool waits = !r->active || r->voted > r->stable;
-	if (!waits || r->backoff.doublings < BACKOFF_DOUBLINGS_MAX)
+	if (r->backoff.doublings < BACKOFF_DOUBLINGS_MAX || (r->active && !checkpoint_waits(r)))
 		return 0;
 	for (replica_set left = member_others(&r->me); left != 0; left &= left - 1) {
 		const struct peer *p = &r->peers[set_first(left)];

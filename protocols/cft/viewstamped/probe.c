@@ -233,8 +233,10 @@ vr_probe_on_message(struct vr *r, const struct event *event, struct outbox *out)
 	 * A backup that missed a view change must not wait long for its former primary. On a slow
 	 * network most probes are of past views, so nobody else calls itself unfit.
 	 */
+	bool excused = r->vitals.false_hangs > 0; /* its START-VIEW-CHANGE waits for a slow disk */
 	bool outdated =
-	    probe.value != 0 && probe.value <= r->me.view && r->active && !vr_leads(r) &&
+	    probe.value != 0 && probe.value <= r->me.view && (r->active || excused) &&
+	    !vr_leads(r) &&
 	    bft_primary(&r->me.config, r->me.config.instance, probe.value - 1) == r->me.config.self;
 	bool hangs = vitals_disk_hangs(&r->vitals);
 	const struct vitals_role role = {.leads = r->active && vr_leads(r) && may_resign(r),

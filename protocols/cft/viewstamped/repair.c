@@ -291,6 +291,20 @@ transfer_tick(struct vr *r, struct outbox *out)
 }
 
 /*
+ * A replica whose long frames are lost may be the only one with a later state. If all others keep
+ * fetching that, none is fit to lead. So a new primary drops a state that it has given up before.
+ */
+void
+vr_repair_on_turn(struct vr *r, struct outbox *out)
+{
+	bool futile = r->apply.fetching == r->stuck_on &&
+		      r->apply.transferred_ns <= r->transfer_ns + 2 * r->tick_ns;
+	if (r->apply.moving && futile && r->undoing == 0 && !r->stranded &&
+	    r->backoff.doublings == BACKOFF_DOUBLINGS_MAX)
+		transfer_to(r, NULL, out);
+}
+
+/*
  * The new state may have served the oldest request. But if that has outlasted the state before, its
  * wait still counts, or a backup that keeps fetching states would never complain.
  */

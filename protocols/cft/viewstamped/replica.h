@@ -506,6 +506,8 @@ void vr_repair_fetch(struct vr *r, uint64_t seq, struct outbox *out);
 void vr_repair_fetch_ahead(struct vr *r, uint64_t seq, uint64_t last, struct outbox *out);
 /* Do no blocks of the state arrive? Then it does not help that a replica keeps it. */
 bool vr_repair_is_stuck(const struct vr *r);
+/* This replica has become the primary of a view that has yet to begin. */
+void vr_repair_on_turn(struct vr *r, struct outbox *out);
 /* Asks for the next slot to commit, which that replica answers with a CHECKPOINT. */
 void vr_repair_catch_up(struct vr *r, uint16_t replica, struct outbox *out);
 void vr_repair_on_fetch(struct vr *r, const struct message_header *h, struct outbox *out);

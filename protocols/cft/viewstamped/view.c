@@ -259,10 +259,13 @@ vr_view_leave(struct vr *r, uint64_t view, struct outbox *out)
 		r->calm_ns = r->me.now_ns + calm_ns;
 	suspects_add(r);
 	r->failed_leading |= vr_leads(r);
+	r->vitals.fit &= !vr_leads(r);
 	view_set(r, view, out);
 	backoff_on_failure(&r->backoff, BACKOFF_DOUBLINGS_MAX);
 	r->figures.view_changes++;
 	r->say_due = true;
+	if (vr_leads(r))
+		vr_repair_on_turn(r, out);
 	view_gather(r, out);
 }
 

@@ -82,6 +82,8 @@ struct sequenced {
 	uint64_t sequencer_ns; /* when it last showed that it hears others */
 	replica_set tried; /* the sequencers of the last views, which failed one after another */
 	replica_set tried_leading; /* the same, of the views that this replica has led */
+	replica_set heard;	   /* sequencers, in this view */
+	replica_set heard_before;  /* in the one before */
 	uint64_t asked_ns;	   /* when the leader first asked it for a session; 0: it has not */
 	uint64_t opened;	   /* 1 + the last view in which this replica got one */
 	uint64_t stale_ns;	   /* when a TICK of a past view last came */

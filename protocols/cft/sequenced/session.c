@@ -52,6 +52,7 @@ sequenced_on_stamp(struct vr *r, const struct event *event, struct outbox *out)
 	const struct message_header *h = event->message->header;
 	const struct sequencer_stamp *stamp = (const void *)h->digest;
 	struct sequenced *s = sequenced_of(r);
+	s->heard |= replica_bit(h->sender);
 	if (h->view < r->me.view) {
 		s->slow |= session_is_late(r, h->view);
 		s->stale_ns = r->me.now_ns;
@@ -113,15 +114,38 @@ sequencer_probe(const struct vr *r, struct outbox *out)
 		sequenced_order(r, sequenced_sequencer(r), (struct sequencer_order){0}, out);
 }
 
+/* Those that views have failed with. Another leader may have failed with the only one that works
+   for this one. */
+static replica_set
+sequencers_tried(const struct sequenced *s)
+{
+	return s->tried_leading != 0 ? s->tried_leading : s->tried;
+}
+
+/*
+ * How much longer than a timeout the untried sequencers are asked alone. One that is alive may
+ * answer late, behind the requests of an old session, and so lose every race to a faulty one.
+ */
+static uint64_t
+head_start_ns(const struct vr *r)
+{
+	const struct sequenced *s = sequenced_of(r);
+	replica_set tried = sequencers_tried(s);
+	if (r->backoff.doublings < BACKOFF_DOUBLINGS_MAX || tried == 0 ||
+	    (s->heard_before & ~tried) == 0)
+		return 0;
+	return SESSION_TIMEOUTS * r->me.config.view_timeout_ns;
+}
+
 /* First one sequencer is asked, then all. But those that views have failed with must not win. */
 static replica_set
 sequencers_asked(const struct vr *r)
 {
 	const struct sequenced *s = sequenced_of(r);
 	replica_set all = sequencers_all(&r->me.config);
-	bool early = s->asked_ns == 0 || r->me.now_ns - s->asked_ns < r->me.config.view_timeout_ns;
-	/* Another leader may have failed with the only sequencer that works for this one. */
-	replica_set tried = s->tried_leading != 0 ? s->tried_leading : s->tried;
+	uint64_t alone_ns = r->me.config.view_timeout_ns + head_start_ns(r);
+	bool early = s->asked_ns == 0 || r->me.now_ns - s->asked_ns < alone_ns;
+	replica_set tried = sequencers_tried(s);
 	if (tried != 0 && early)
 		return all & ~tried;
 	return s->asked_ns != 0 ? all : sequenced_sequencer(r);
@@ -152,7 +176,7 @@ sequenced_session_ns(const struct vr *r)
 	const struct sequenced *s = sequenced_of(r);
 	if (s->life != 0 || s->asked_ns == 0 || r->active || r->lost)
 		return TIME_NEVER;
-	uint64_t since_ns = max_u64(s->asked_ns, s->slow ? s->stale_ns : 0);
+	uint64_t since_ns = max_u64(s->asked_ns + head_start_ns(r), s->slow ? s->stale_ns : 0);
 	/* Its link may deliver in bursts. */
 	uint64_t timeouts = s->slow ? GAPS_TIMEOUTS_MAX + 1 : SESSION_TIMEOUTS;
 	return max_u64(since_ns, r->woken_ns) + r->vitals.gap_ns + r->me.config.round_trip_ns +
@@ -181,6 +205,8 @@ sequenced_on_leave(struct vr *r)
 	if (r->backoff.doublings == 0)
 		s->tried = s->tried_leading = 0;
 	s->overflowed = s->overflowed && r->backoff.doublings > 0;
+	s->heard_before = s->heard;
+	s->heard = 0;
 	s->life = 0;
 	s->asked_ns = 0;
 	s->sequencer++;

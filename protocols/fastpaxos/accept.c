@@ -124,6 +124,19 @@ fastpaxos_accept(struct vr *r, struct outbox *out)
 	vr_order_decide(r, r->decided, out);
 }
 
+/* If the leader has lost numbers, a request that found no room here has an earlier slot. */
+static void
+stream_follow(struct fastpaxos *f, struct fastpaxos_stream stream)
+{
+	int64_t lost = (int64_t)(f->stream.base - stream.base);
+	if (stream.life != f->stream.life && f->stream.life != 0)
+		f->missed = 0;
+	else if (stream.life == f->stream.life && lost > 0)
+		f->missed -= min_u64(f->missed, (uint64_t)lost);
+	f->realigns |= stream.life != f->stream.life || lost != 0;
+	f->stream = stream;
+}
+
 void
 fastpaxos_on_sync(struct vr *r, const struct message *m, struct outbox *out)
 {
@@ -139,9 +152,7 @@ fastpaxos_on_sync(struct vr *r, const struct message *m, struct outbox *out)
 	if (seq >= f->specpaxos.target) {
 		f->specpaxos.target = seq;
 		f->specpaxos.target_hash = tail->base;
-		f->realigns |=
-		    own->stream.life != f->stream.life || own->stream.base != f->stream.base;
-		f->stream = own->stream;
+		stream_follow(f, own->stream);
 		f->asked = own->asked;
 	}
 	/* The leader lacks votes, which may have been lost. */

@@ -102,6 +102,17 @@ status_size(const struct neobft *r)
 	return cluster_is_wide(r->me.config.replicas_count) ? sizeof(struct wide_standing) : 0;
 }
 
+/* Peers wait for one that says so, which is in vain if neither blocks nor they reach it. */
+static bool
+may_get_state(const struct neobft *r)
+{
+	uint64_t heard_ns = r->transferred_ns;
+	for (replica_set left = member_others(&r->me); left != 0; left &= left - 1)
+		heard_ns = max_u64(heard_ns, r->peers[set_first(left)].heard_ns);
+	return r->fetching.seq != 0 && r->me.now_ns - heard_ns <= r->me.config.view_timeout_ns
+								      << BACKOFF_DOUBLINGS_MAX;
+}
+
 static void
 status_say(const struct neobft *r, bool early, struct outbox *out)
 {
@@ -116,7 +127,7 @@ status_say(const struct neobft *r, bool early, struct outbox *out)
 			hears |= replica_bit(i);
 	}
 	hears &= member_others(&r->me);
-	if (r->fetching.seq != 0)
+	if (may_get_state(r))
 		hears |= replica_bit(r->me.config.self);
 	struct wide_standing said = {
 	    {r->start.rank, r->stable, set_lower(hears), r->me.now_ns - read_ns}, set_upper(hears)};
@@ -206,8 +217,12 @@ repeats_pile_up(const struct neobft *r)
 }
 
 static void
-on_tick(struct neobft *r, struct outbox *out)
+on_tick(struct neobft *r, const struct event *event, struct outbox *out)
 {
+	if (event->transferred > r->transferred) {
+		r->transferred = event->transferred;
+		r->transferred_ns = r->me.now_ns;
+	}
 	bool stuck = r->executed == r->tick_executed;
 	bool probes = r->silent && r->active && !r->moving;
 	bool troubled = !r->active || r->behind || r->moving || r->silent ||
@@ -290,7 +305,7 @@ fetch_fits(const struct neobft *r, const struct message_header *h)
 #define TIMERS(ROW) \
 	ROW(WHEN(neobft_execute_ready(r)), neobft_execute_deliver(r, out)) \
 	ROW(r->gap_ns, neobft_log_on_gap(r, out)) \
-	ROW(r->tick_at_ns, on_tick(r, out))
+	ROW(r->tick_at_ns, on_tick(r, event, out))
 /* clang-format on */
 
 DISPATCH_MESSAGES(struct neobft, MESSAGES, neobft_type_name);

@@ -246,6 +246,8 @@ struct neobft {
 	struct vote proven;   /* the last that q have */
 	struct vote fetching; /* seq 0: no state is fetched */
 	bool arrived; /* `fetching` is the state of `next`, and only its snapshot is awaited */
+	uint64_t transferred;	 /* the engine's count of a transfer's advances, ... */
+	uint64_t transferred_ns; /* ... and when it last grew */
 
 	/* Recovery. */
 	uint64_t nonce;	     /* of this life */

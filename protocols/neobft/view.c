@@ -652,11 +652,14 @@ neobft_view_on_stable(struct neobft *r)
 	r->trusted_ns = r->me.now_ns;
 }
 
+/* Only a stable checkpoint ends the wait for a laggard, and under light load none may be due. */
 bool
 neobft_view_is_doubted(const struct neobft *r)
 {
-	return is_challenged(r) && r->voted <= r->stable &&
-	       r->me.now_ns - r->trusted_ns > r->me.config.view_timeout_ns;
+	bool prolonged = r->laggard_doublings > 0 && neobft_speaks(r);
+	bool challenged =
+	    is_challenged(r) && r->me.now_ns - r->trusted_ns > r->me.config.view_timeout_ns;
+	return (prolonged || challenged) && r->voted <= r->stable;
 }
 
 /* Are the sequencer, the leader and a quorum there? Each is judged by its own messages alone. */

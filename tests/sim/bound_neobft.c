@@ -216,6 +216,18 @@ supply_judge(struct sim_node *node, const struct neobft *r)
 				   .most_ns = 16 * sim->options.view_timeout_ns});
 }
 
+/* A timeout that has grown for a laggard must not outlive the need, or outages add up. */
+static void
+patience_judge(struct sim_node *node, const struct neobft *r)
+{
+	bool works = neobft_speaks(r) && neobft_log_is_fed(r) && r->voted <= r->stable;
+	novelty_gauge("doublings for a laggard", r->laggard_doublings, 0);
+	obligation_judge(node, &(struct obligation){.lapse = "still allows for a laggard in view",
+				   .open = works && r->laggard_doublings > 0,
+				   .subject = r->me.view,
+				   .most_ns = 16 * node->sim->options.view_timeout_ns});
+}
+
 /*
  * A snapshot may be of a beginning that a later view bypasses. So it is not final, which backups
  * and audits rely on, and it stops counting as stable when such a view is adopted.
@@ -272,6 +284,7 @@ state_neobft(struct sim_node *node, uint16_t instance, bool opened)
 		spread_judge(node, r);
 		debt_judge(node, r);
 		supply_judge(node, r);
+		patience_judge(node, r);
 	}
 	if (node->sim->report->faults[FAULT_CORRUPT] == 0)
 		snapshot_judge(node, r, opened);

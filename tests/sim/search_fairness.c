@@ -524,6 +524,12 @@ deaf_bystanders_add(struct drawer *d)
 	replica_set deaf = several_of(d, d->replicas, d->model->faults);
 	replica_set healthy = d->replicas & ~deaf;
 	search_earlier_faults_end(d);
+	/* They may be fetching a state, and then say so for as long as they live. */
+	if (chance(d, 50)) {
+		laggard_hinder(d, deaf, PICK(&d->random, 20, 80));
+		add(d, (struct fault){.kind = FAULT_LOAD, .amount = d->sim->options.clients});
+		wait_ns(d, 4 * d->timeout_ns);
+	}
 	step_now(d, 2);
 	link_add(d, FAULT_SLOW, d->replicas, d->replicas, PICK(&d->random, 6, 10) * d->timeout_ns);
 	uint64_t operations = PICK(&d->random, 1, 32) * (uint64_t)d->sim->options.clients;

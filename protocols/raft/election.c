@@ -64,7 +64,10 @@ slowest_voter_ns(const struct raft *r)
 	return suspects(r) != 0 ? vitals_others_ns(&r->vitals, suspects(r), VITALS_VOTERS) : 0;
 }
 
-/* Suspects get no pre-vote until all others could have had an election. */
+/*
+ * Suspects get no pre-vote until all others could have had an election. But the slowest of those
+ * may be the faulty one, so that wait grows only with the time for which there have been suspects.
+ */
 static replica_set
 shunned(const struct raft *r)
 {
@@ -73,6 +76,7 @@ shunned(const struct raft *r)
 		      (r->requests.pool.count == 0 || r->requests.head_ns > r->deposed_ns);
 	uint64_t slowest_ns = r->me.config.view_timeout_ns +
 			      (served ? 0 : LATENCIES_PER_TIMEOUT * slowest_voter_ns(r));
+	slowest_ns = min_u64(slowest_ns, r->deposed_ns - r->suspected_ns);
 	uint64_t span_ns = DEPOSED_TIMEOUTS * max_u64(r->timeout_ns, slowest_ns);
 	bool begins = r->following.unheard && r->me.now_ns - r->following.trusted_ns < span_ns;
 	return raft_deposed(r, span_ns) | (begins ? raft_leader_bit(r) | predecessors(r) : 0);
@@ -85,6 +89,7 @@ term_begin(struct raft *r, uint64_t term)
 	become_follower(r);
 	/* It has the longest log, and may be the quickest to win again. */
 	if (r->following.unheard) {
+		r->suspected_ns = suspects(r) != 0 ? r->suspected_ns : r->me.now_ns;
 		r->deposed = raft_leader_bit(r) | predecessors(r);
 		r->deposed_ns = r->given_up_ns[r->leader] = r->me.now_ns;
 		r->deposed_index = r->log.committed;

@@ -97,6 +97,7 @@ struct raft {
 	replica_set deposed;	/* the last leaders that this replica has given up, up to f, ... */
 	uint64_t deposed_ns;	/* ... and when the latest was; 0: none */
 	uint64_t deposed_index; /* the commit index then */
+	uint64_t suspected_ns;	/* the first `deposed_ns` after `calm_ns` */
 	uint64_t calm_ns;	/* when a leader had last served for long */
 	uint16_t followed;	/* the leader that was heard last */
 	bool dismissed;		/* it was given up in its last term */

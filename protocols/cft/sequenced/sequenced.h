@@ -82,15 +82,15 @@ struct sequenced {
 	uint64_t sequencer_ns; /* when it last showed that it hears others */
 	replica_set tried; /* the sequencers of the last views, which failed one after another */
 	replica_set tried_leading; /* the same, of the views that this replica has led */
-	replica_set heard;	   /* sequencers, in this view */
-	replica_set heard_before;  /* in the one before */
-	uint64_t asked_ns;	   /* when the leader first asked it for a session; 0: it has not */
-	uint64_t opened;	   /* 1 + the last view in which this replica got one */
-	uint64_t stale_ns;	   /* when a TICK of a past view last came */
-	bool slow;		   /* a session has come after its view, and no prompt one since */
-	bool overflowed; /* requests have found no slot here in the last view that began */
-	bool announced;	 /* the leader has told its followers of `life` */
-	uint64_t synced; /* the end of the log in the leader's last SYNC */
+	replica_set answered;	   /* the leader of this view */
+	uint64_t outrun_ns; /* the longest that an untried one took, and lost to a tried one */
+	uint64_t asked_ns;  /* when the leader first asked it for a session; 0: it has not */
+	uint64_t opened;    /* 1 + the last view in which this replica got one */
+	uint64_t stale_ns;  /* when a TICK of a past view last came */
+	bool slow;	    /* a session has come after its view, and no prompt one since */
+	bool overflowed;    /* requests have found no slot here in the last view that began */
+	bool announced;	    /* the leader has told its followers of `life` */
+	uint64_t synced;    /* the end of the log in the leader's last SYNC */
 	uint64_t synced_ns;
 	uint64_t begun_ns;  /* when this replica entered its view; 0: it is still in the first */
 	uint64_t undone_ns; /* when it last rolled back */

@@ -46,13 +46,34 @@ session_is_late(const struct vr *r, uint64_t view)
 	       bft_primary(&r->me.config, r->me.config.instance, view) == r->me.config.self;
 }
 
+/* The sequencers that views have failed with. Another leader may have failed with the only one that
+   works for this one. */
+static replica_set
+sequencers_tried(const struct sequenced *s)
+{
+	return s->tried_leading != 0 ? s->tried_leading : s->tried;
+}
+
+/*
+ * A sound sequencer may be distant, or answer behind the requests of an old session, and so lose
+ * every race to a faulty one. Its late answer shows how long the next race must wait for it.
+ */
+static void
+answer_time(struct vr *r, replica_set sequencer)
+{
+	struct sequenced *s = sequenced_of(r);
+	replica_set tried = sequencers_tried(s);
+	if ((s->answered & tried) != 0 && (sequencer & (s->answered | tried)) == 0)
+		s->outrun_ns = max_u64(s->outrun_ns, r->me.now_ns - s->asked_ns);
+	s->answered |= sequencer;
+}
+
 bool
 sequenced_on_stamp(struct vr *r, const struct event *event, struct outbox *out)
 {
 	const struct message_header *h = event->message->header;
 	const struct sequencer_stamp *stamp = (const void *)h->digest;
 	struct sequenced *s = sequenced_of(r);
-	s->heard |= replica_bit(h->sender);
 	if (h->view < r->me.view) {
 		s->slow |= session_is_late(r, h->view);
 		s->stale_ns = r->me.now_ns;
@@ -75,6 +96,8 @@ sequenced_on_stamp(struct vr *r, const struct event *event, struct outbox *out)
 		return false;
 	if (stamp->dropped != 0 && vr_leads(r))
 		requests_requeue(&r->requests);
+	if (s->asked_ns != 0)
+		answer_time(r, replica_bit(h->sender));
 	if (needs_session) {
 		s->life = stamp->life;
 		r->sessionless = false;
@@ -114,27 +137,13 @@ sequencer_probe(const struct vr *r, struct outbox *out)
 		sequenced_order(r, sequenced_sequencer(r), (struct sequencer_order){0}, out);
 }
 
-/* Those that views have failed with. Another leader may have failed with the only one that works
-   for this one. */
-static replica_set
-sequencers_tried(const struct sequenced *s)
-{
-	return s->tried_leading != 0 ? s->tried_leading : s->tried;
-}
-
-/*
- * How much longer than a timeout the untried sequencers are asked alone. One that is alive may
- * answer late, behind the requests of an old session, and so lose every race to a faulty one.
- */
+/* How much longer than a timeout the untried sequencers are asked alone. */
 static uint64_t
 head_start_ns(const struct vr *r)
 {
-	const struct sequenced *s = sequenced_of(r);
-	replica_set tried = sequencers_tried(s);
-	if (r->backoff.doublings < BACKOFF_DOUBLINGS_MAX || tried == 0 ||
-	    (s->heard_before & ~tried) == 0)
+	if (r->backoff.doublings < BACKOFF_DOUBLINGS_MAX || sequencers_tried(sequenced_of(r)) == 0)
 		return 0;
-	return SESSION_TIMEOUTS * r->me.config.view_timeout_ns;
+	return min_u64(sequenced_of(r)->outrun_ns, backoff_timeout_ns(&r->backoff, &r->me) / 2);
 }
 
 /* First one sequencer is asked, then all. But those that views have failed with must not win. */
@@ -205,8 +214,8 @@ sequenced_on_leave(struct vr *r)
 	if (r->backoff.doublings == 0)
 		s->tried = s->tried_leading = 0;
 	s->overflowed = s->overflowed && r->backoff.doublings > 0;
-	s->heard_before = s->heard;
-	s->heard = 0;
+	s->outrun_ns = r->backoff.doublings > 0 ? s->outrun_ns : 0;
+	s->answered = 0;
 	s->life = 0;
 	s->asked_ns = 0;
 	s->sequencer++;

@@ -467,6 +467,8 @@ void neobft_view_advance(struct neobft *r, struct outbox *out);
 /* Is a checkpoint needed, to show that this view still has a quorum? */
 void neobft_view_on_stable(struct neobft *r);
 bool neobft_view_is_doubted(const struct neobft *r);
+/* Has it executed all that a live sequencer has numbered? */
+bool neobft_is_current(const struct neobft *r);
 void neobft_view_tick(struct neobft *r, struct outbox *out);
 
 /* ---- begin.c -------------------------------------------------------------------------- */

@@ -652,14 +652,23 @@ neobft_view_on_stable(struct neobft *r)
 	r->trusted_ns = r->me.now_ns;
 }
 
-/* Only a stable checkpoint ends the wait for a laggard, and under light load none may be due. */
+bool
+neobft_is_current(const struct neobft *r)
+{
+	return neobft_speaks(r) && !r->moving && neobft_log_is_fed(r) && r->executed >= r->heard;
+}
+
+/*
+ * Only a stable checkpoint ends the wait for a laggard, and under light load none may be due. A
+ * replica that could not vote for one calls for none, for each would displace a transfer's target.
+ */
 bool
 neobft_view_is_doubted(const struct neobft *r)
 {
-	bool prolonged = r->laggard_doublings > 0 && neobft_speaks(r);
+	bool prolonged = r->laggard_doublings > 0 && neobft_is_current(r);
 	bool challenged =
 	    is_challenged(r) && r->me.now_ns - r->trusted_ns > r->me.config.view_timeout_ns;
-	return (prolonged || challenged) && r->voted <= r->stable;
+	return (prolonged || challenged) && r->voted <= r->stable && r->fetching.seq == 0;
 }
 
 /* Are the sequencer, the leader and a quorum there? Each is judged by its own messages alone. */

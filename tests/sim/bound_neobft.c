@@ -63,6 +63,20 @@ syncs_of(struct oracle *o, uint64_t seq)
 	return votes_word(&o->votes, about(0, ABOUT_PROVEN, 2, seq));
 }
 
+/* The checkpoint behind each PROBE displaces a transfer's target. Some may have been under way. */
+static void
+probe_judge(struct sim_node *node, const struct message_header *h)
+{
+	enum { PROBES_MAX = 16 };
+	const struct neobft *r = node_machine(node, 0);
+	if (h->sender != node->index || h->seq != r->nonce || r->fetching.seq == 0)
+		return;
+	uint64_t key = with_seq(about(0, ABOUT_LACKING, node->index, r->nonce), r->executed);
+	if (++*votes_word(&node->sim->oracle.votes, key) > PROBES_MAX)
+		sim_fail(node->sim,
+		    "catch-up: replica %u calls for checkpoints during its transfer", node->index);
+}
+
 /* A view begins where a quorum is bound no further, so it drops no answered request. */
 void
 bound_neobft(struct oracle *o, uint16_t node, const struct message *m)
@@ -73,6 +87,8 @@ bound_neobft(struct oracle *o, uint16_t node, const struct message *m)
 		uint64_t *left = left_at(o, node, h->view);
 		*left = min_u64(*left - 1, h->seq) + 1;
 	}
+	if (sim->config->search && h->type == NEOBFT_PROBE)
+		probe_judge(&sim->nodes[node], h);
 	if (sim->config->search && h->type == NEOBFT_SYNC)
 		*syncs_of(o, h->seq) |= UINT64_C(1) << node;
 	if (!sim->config->search || h->type != NEOBFT_VIEW_CONFIRM)
@@ -220,7 +236,7 @@ supply_judge(struct sim_node *node, const struct neobft *r)
 static void
 patience_judge(struct sim_node *node, const struct neobft *r)
 {
-	bool works = neobft_speaks(r) && neobft_log_is_fed(r) && r->voted <= r->stable;
+	bool works = neobft_is_current(r) && r->voted <= r->stable;
 	novelty_gauge("doublings for a laggard", r->laggard_doublings, 0);
 	obligation_judge(node, &(struct obligation){.lapse = "still allows for a laggard in view",
 				   .open = works && r->laggard_doublings > 0,

@@ -81,6 +81,24 @@ sequencers_cut(struct drawer *d, replica_set candidates, bool only_one)
 	link_add(d, chance(d, 50) ? FAULT_ONE_WAY : FAULT_PARTITION, replicas, sequencers, 0);
 }
 
+/* A sequencer that loses long frames answers a new leader sooner than the sound ones do. */
+static void
+sequencers_race(struct drawer *d)
+{
+	replica_set degraded = one_of(d, d->sequencers);
+	replica_set sound = d->sequencers & ~degraded;
+	enum fault_kind kind = PICK(&d->random, FAULT_SLOW, FAULT_BURSTS, FAULT_SLOW_BATCHES);
+	uint64_t most = kind == FAULT_SLOW_BATCHES ? 9 : 2 * SEQUENCER_GAP_TIMEOUTS;
+	uint64_t amount = (1 + below(d, most)) * d->timeout_ns / 2;
+	search_earlier_faults_end(d);
+	step_now(d, STEPS_COUNT);
+	link_add(d, FAULT_BLACK_HOLE, degraded, d->all, 2 * sizeof(struct message_header));
+	link_add(d, kind, sound, d->replicas | d->clients, amount);
+	if (kind != FAULT_SLOW_BATCHES && chance(d, 50))
+		link_add(d, kind, d->replicas, sound, amount);
+	add(d, (struct fault){.kind = FAULT_FULL_LOAD, .amount = 2});
+}
+
 /*
  * Replicas are heard in turn, so words that expire may never add up to a quorum. Liars have prompt
  * links, and may fill the gaps with replays.
@@ -201,9 +219,18 @@ survivors_hinder(struct drawer *d, replica_set client)
 static void
 laggard_hinder(struct drawer *d, replica_set laggard, uint64_t timeouts)
 {
-	step_now(d, 2);
+	/* NeoBFT's sequencers can send the whole log again, unless they have restarted. */
+	bool restarts = d->sequencers != 0 && d->model->byzantine && chance(d, 70);
+	step_now(d, restarts ? 4 : 2);
 	link_add(d, FAULT_PARTITION, laggard, d->all, 0);
 	wait_for(d, CUE_LOADED);
+	if (restarts) {
+		step_now(d, 1);
+		add(d, (struct fault){.kind = FAULT_AMNESIA,
+			   .from = d->sequencers,
+			   .end_ns = d->model->delay_ns});
+		wait_ns(d, 8 * d->timeout_ns);
+	}
 	step_now(d, STEPS_COUNT);
 	add(d, (struct fault){.kind = FAULT_SLOW,
 		   .type = MESSAGE_BLOCKS,
@@ -517,7 +544,7 @@ gap_open(struct drawer *d)
 	distance_add(d, victim, distance_ns);
 }
 
-/* The timeout has grown while f replicas are deaf. Then another one loses its sequencer. */
+/* The timeout has grown while f replicas are deaf. Then another one loses sequencers. */
 static void
 deaf_bystanders_add(struct drawer *d)
 {
@@ -525,23 +552,26 @@ deaf_bystanders_add(struct drawer *d)
 	replica_set healthy = d->replicas & ~deaf;
 	search_earlier_faults_end(d);
 	/* They may be fetching a state, and then say so for as long as they live. */
-	if (chance(d, 50)) {
-		laggard_hinder(d, deaf, PICK(&d->random, 20, 80));
+	bool fetch = chance(d, 50);
+	if (fetch) {
+		laggard_hinder(d, deaf, 80);
 		add(d, (struct fault){.kind = FAULT_LOAD, .amount = d->sim->options.clients});
 		wait_ns(d, 4 * d->timeout_ns);
 	}
 	step_now(d, 2);
 	link_add(d, FAULT_SLOW, d->replicas, d->replicas, PICK(&d->random, 6, 10) * d->timeout_ns);
-	uint64_t operations = PICK(&d->random, 1, 32) * (uint64_t)d->sim->options.clients;
+	uint64_t operations =
+	    (fetch ? 32 : PICK(&d->random, 1, 32)) * (uint64_t)d->sim->options.clients;
 	add(d, (struct fault){.kind = FAULT_LOAD, .amount = operations});
 	/* They may have heard of some failed views. */
 	wait_ns(d, PICK(&d->random, 0, 25, 40) * d->timeout_ns);
 	lasting_add(d, (struct fault){.kind = FAULT_ONE_WAY, .from = d->all, .to = deaf});
 	wait_ns(d, (100 + below(d, 100)) * d->timeout_ns);
 	wait_ns(d, (8 + below(d, 16)) * d->timeout_ns);
-	lasting_add(d,
-	    (struct fault){
-		.kind = FAULT_ONE_WAY, .from = one_of(d, d->sequencers), .to = one_of(d, healthy)});
+	replica_set lost = one_of(d, d->sequencers);
+	lasting_add(d, (struct fault){.kind = FAULT_ONE_WAY,
+			   .from = chance(d, 50) ? lost : d->sequencers & ~lost,
+			   .to = one_of(d, healthy)});
 	add(d, (struct fault){.kind = FAULT_LOAD, .amount = 4ULL * d->sim->options.clients});
 	wait_ns(d, span(d, 4 * d->timeout_ns));
 }
@@ -676,6 +706,9 @@ search_fairness_ending(struct drawer *d, bool liars_go_on)
 	else if (d->sequencers != 0 && !d->model->byzantine && d->model->durable &&
 		 d->sim->options.clients <= FEW_CLIENTS && chance(d, 10))
 		slow_sole_leader_add(d);
+	else if (set_count(d->sequencers) > 1 && !d->model->byzantine &&
+		 d->sim->options.clients <= FEW_CLIENTS && chance(d, 8))
+		sequencers_race(d);
 	else if (d->sequencers == 0 && !d->model->byzantine && d->model->durable &&
 		 d->sim->options.clients <= FEW_CLIENTS && chance(d, 6))
 		slow_voter_add(d);

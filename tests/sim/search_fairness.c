@@ -215,9 +215,9 @@ survivors_hinder(struct drawer *d, replica_set client)
 	add(d, (struct fault){.kind = FAULT_FULL_LOAD, .amount = 1});
 }
 
-/* A replica falls behind, and under load its transfers take too long to bring it up to date. */
+/* From the next step on, it needs a state. */
 static void
-laggard_hinder(struct drawer *d, replica_set laggard, uint64_t timeouts)
+laggard_make(struct drawer *d, replica_set laggard)
 {
 	/* NeoBFT's sequencers can send the whole log again, unless they have restarted. */
 	bool restarts = d->sequencers != 0 && d->model->byzantine && chance(d, 70);
@@ -231,6 +231,13 @@ laggard_hinder(struct drawer *d, replica_set laggard, uint64_t timeouts)
 			   .end_ns = d->model->delay_ns});
 		wait_ns(d, 8 * d->timeout_ns);
 	}
+}
+
+/* A replica falls behind, and under load its transfers take too long to bring it up to date. */
+static void
+laggard_hinder(struct drawer *d, replica_set laggard, uint64_t timeouts)
+{
+	laggard_make(d, laggard);
 	step_now(d, STEPS_COUNT);
 	add(d, (struct fault){.kind = FAULT_SLOW,
 		   .type = MESSAGE_BLOCKS,
@@ -554,7 +561,12 @@ deaf_bystanders_add(struct drawer *d)
 	/* They may be fetching a state, and then say so for as long as they live. */
 	bool fetch = chance(d, 50);
 	if (fetch) {
-		laggard_hinder(d, deaf, 80);
+		laggard_make(d, deaf);
+		step_now(d, 4);
+		add(d, (struct fault){.kind = FAULT_UNHEARD,
+			   .type = MESSAGE_BLOCKS,
+			   .from = d->replicas,
+			   .to = deaf});
 		add(d, (struct fault){.kind = FAULT_LOAD, .amount = d->sim->options.clients});
 		wait_ns(d, 4 * d->timeout_ns);
 	}

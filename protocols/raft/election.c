@@ -12,6 +12,8 @@ enum {
 	DEPOSED_TIMEOUTS = 4,	   /* in which a leader that was given up gets no pre-vote */
 	CALM_TIMEOUTS = 64,	   /* of service under one leader, which clear the suspects */
 	RELAY_TIMEOUTS = 3,	   /* in which a lost relay is repeated, also through others */
+	NEWCOMER_LATENCIES = 16,   /* in which the others time out, and hold an election */
+	NEWCOMER_TIMEOUTS_MAX = 128,
 };
 
 static void campaign(struct raft *r, enum raft_role role, struct outbox *out);
@@ -313,6 +315,13 @@ is_calm(const struct raft *r)
 	       r->log.committed > r->deposed_index && raft_starved_ns(r) <= timeout_ns;
 }
 
+/* It has restarted from its journal, and has heard no leader since. */
+static bool
+is_newcomer(const struct raft *r)
+{
+	return r->replayed && r->counts.leaders == 0;
+}
+
 /*
  * Raft needs a timeout well above the time of a broadcast (3.9). Each new term doubles it, but only
  * as far as the measured network and disks explain, so it is short again after an outage.
@@ -360,7 +369,7 @@ raft_election_tick(struct raft *r, struct outbox *out)
 	if (is_calm(r))
 		r->calm_ns = r->me.now_ns;
 	if (r->backoff.doublings > 0 || r->following.unheard || r->following.probed ||
-	    raft_starved_ns(r) > r->me.config.view_timeout_ns)
+	    is_newcomer(r) || raft_starved_ns(r) > r->me.config.view_timeout_ns)
 		vitals_ask(&r->vitals, out);
 	r->following.probed = false;
 	if (r->role == RAFT_PRE_CANDIDATE || r->role == RAFT_CANDIDATE)
@@ -390,6 +399,19 @@ campaign(struct raft *r, enum raft_role role, struct outbox *out)
 }
 
 /*
+ * A restart undoes the doubled timeout, so a replica that keeps crashing could begin every election
+ * and finish none. Where the network or the disks are slow, the others get their turn first.
+ */
+static bool
+defers_after_restart(const struct raft *r)
+{
+	uint64_t latency_ns = vitals_latency_ns(&r->vitals);
+	uint64_t timeouts = NEWCOMER_LATENCIES * latency_ns / r->me.config.view_timeout_ns;
+	timeouts = latency_ns == 0 ? PRE_VOTE_TIMEOUTS : min_u64(timeouts, NEWCOMER_TIMEOUTS_MAX);
+	return is_newcomer(r) && r->tick < timeouts * RAFT_TICKS_PER_TIMEOUT;
+}
+
+/*
  * Pre-votes that were held up may reach all rivals at once, which undoes their random timeouts. So
  * with no leader, or one that it has given up, a replica that wins them late first waits for a new
  * random time.
@@ -398,6 +420,8 @@ static void
 pre_vote_won(struct raft *r, struct outbox *out)
 {
 	bool late = r->me.now_ns - r->campaign_ns > r->me.config.view_timeout_ns / LATE_PART;
+	if (defers_after_restart(r))
+		return;
 	if (!late || (r->leader != RAFT_NOBODY && !r->following.unheard)) {
 		campaign(r, RAFT_CANDIDATE, out);
 	} else if (!r->hesitates) {

@@ -106,6 +106,7 @@ struct raft {
 	uint64_t tick_ns; /* when the next one is due; 0: the journal is being replayed */
 
 	bool recovering;	 /* it has lost its memory: no votes, no acknowledgements */
+	bool replayed;		 /* this life began with a journal */
 	bool recovery_unsynced;	 /* the end of a recovery is not on disk yet */
 	bool recovery_untold;	 /* the end of a recovery has yet to be reported */
 	uint64_t recovery_index; /* recovery ends when this is committed here; 0: not known yet */

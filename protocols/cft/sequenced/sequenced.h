@@ -70,6 +70,13 @@ struct admission {
 	uint64_t window;       /* relays under way, at most; 0: no limit */
 };
 
+/* Untried sequencers have lost a session to a tried one, and have not answered since. */
+struct sequenced_race {
+	replica_set losers;
+	uint64_t view;	   /* the first in which that happened, ... */
+	uint64_t asked_ns; /* ... and when they were asked then */
+};
+
 /* The first member of the protocol's state at vr_extension(). */
 struct sequenced {
 	/* May this slot be executed, though it is not committed? */
@@ -82,8 +89,8 @@ struct sequenced {
 	uint64_t sequencer_ns; /* when it last showed that it hears others */
 	replica_set tried; /* the sequencers of the last views, which failed one after another */
 	replica_set tried_leading; /* the same, of the views that this replica has led */
-	replica_set answered;	   /* the leader of this view */
-	uint64_t outrun_ns; /* the longest that an untried one took, and lost to a tried one */
+	struct sequenced_race race;
+	uint64_t outrun_ns; /* the longest that the loser of a race has taken */
 	uint64_t asked_ns;  /* when the leader first asked it for a session; 0: it has not */
 	uint64_t opened;    /* 1 + the last view in which this replica got one */
 	uint64_t stale_ns;  /* when a TICK of a past view last came */

@@ -54,18 +54,29 @@ sequencers_tried(const struct sequenced *s)
 	return s->tried_leading != 0 ? s->tried_leading : s->tried;
 }
 
-/*
- * A sound sequencer may be distant, or answer behind the requests of an old session, and so lose
- * every race to a faulty one. Its late answer shows how long the next race must wait for it.
- */
+/* A sound sequencer may be distant, or answer behind the requests of an old session. */
 static void
-answer_time(struct vr *r, replica_set sequencer)
+race_judge(struct vr *r, replica_set winner)
 {
 	struct sequenced *s = sequenced_of(r);
 	replica_set tried = sequencers_tried(s);
-	if ((s->answered & tried) != 0 && (sequencer & (s->answered | tried)) == 0)
-		s->outrun_ns = max_u64(s->outrun_ns, r->me.now_ns - s->asked_ns);
-	s->answered |= sequencer;
+	if ((winner & tried) == 0)
+		return;
+	if (s->race.losers == 0)
+		s->race = (struct sequenced_race){.view = r->me.view, .asked_ns = s->asked_ns};
+	s->race.losers = sequencers_all(&r->me.config) & ~tried;
+}
+
+/* A loser's answer, also for a view that has ended, shows how long a race must wait for it. */
+static void
+loser_time(struct vr *r, const struct message_header *h)
+{
+	struct sequenced *s = sequenced_of(r);
+	if (!set_has(s->race.losers, h->sender) || h->view < s->race.view ||
+	    bft_primary(&r->me.config, r->me.config.instance, h->view) != r->me.config.self)
+		return;
+	s->outrun_ns = max_u64(s->outrun_ns, r->me.now_ns - s->race.asked_ns);
+	s->race.losers = 0;
 }
 
 bool
@@ -74,6 +85,7 @@ sequenced_on_stamp(struct vr *r, const struct event *event, struct outbox *out)
 	const struct message_header *h = event->message->header;
 	const struct sequencer_stamp *stamp = (const void *)h->digest;
 	struct sequenced *s = sequenced_of(r);
+	loser_time(r, h);
 	if (h->view < r->me.view) {
 		s->slow |= session_is_late(r, h->view);
 		s->stale_ns = r->me.now_ns;
@@ -96,9 +108,8 @@ sequenced_on_stamp(struct vr *r, const struct event *event, struct outbox *out)
 		return false;
 	if (stamp->dropped != 0 && vr_leads(r))
 		requests_requeue(&r->requests);
-	if (s->asked_ns != 0)
-		answer_time(r, replica_bit(h->sender));
 	if (needs_session) {
+		race_judge(r, replica_bit(h->sender));
 		s->life = stamp->life;
 		r->sessionless = false;
 		s->opened = h->view + 1;
@@ -211,11 +222,11 @@ sequenced_on_leave(struct vr *r)
 	if (s->life != 0 && s->asked_ns != 0)
 		s->tried_leading = tried_add(r, s->tried_leading);
 	r->sessionless |= s->asked_ns != 0 && s->life == 0;
-	if (r->backoff.doublings == 0)
-		s->tried = s->tried_leading = 0;
+	if (r->backoff.doublings == 0) {
+		s->tried = s->tried_leading = s->race.losers = 0;
+		s->outrun_ns = 0;
+	}
 	s->overflowed = s->overflowed && r->backoff.doublings > 0;
-	s->outrun_ns = r->backoff.doublings > 0 ? s->outrun_ns : 0;
-	s->answered = 0;
 	s->life = 0;
 	s->asked_ns = 0;
 	s->sequencer++;

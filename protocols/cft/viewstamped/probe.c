@@ -96,6 +96,9 @@ slow_leader_ns(const struct vr *r)
 	uint64_t write_ns = min_u64(leader->disk_ns, r->me.config.view_timeout_ns);
 	if (!is_last_resort(r) || vr_leads(r) || leader_gives_up(r))
 		return 0;
+	/* One that says that its disk hangs is not merely silent. */
+	if (leader->abstains && !lacks_sequencer(r))
+		return 0;
 	return max_u64(leader->fit_ns + LENIENCY_TIMEOUTS * write_ns, long_write_ns(r, leader));
 }
 
@@ -353,8 +356,8 @@ disk_remeasure(struct vr *r, struct outbox *out)
 		since_ns = min_u64(since_ns, r->requests.head_ns);
 	uint64_t waited_ns = r->me.now_ns - max_u64(since_ns, r->change_ns);
 	if (r->tick % VR_TICKS_PER_TIMEOUT != 0 || waited_ns < r->me.config.view_timeout_ns ||
-	    vr_leads(r) || r->lost || r->apply.moving || r->vitals.disk_pending > 0 ||
-	    !vitals_disk_is_stale(&r->vitals))
+	    (vr_leads(r) && r->active) || r->lost || r->apply.moving ||
+	    r->vitals.disk_pending > 0 || !vitals_disk_is_stale(&r->vitals))
 		return;
 	vr_remember_stand(r, r->me.view, out);
 	vitals_disk_remeasure(&r->vitals, out);

@@ -161,6 +161,8 @@ on_status(struct neobft *r, const struct message *m, struct outbox *out)
 		p->linked_ns = r->me.now_ns;
 	if (set_has(hears, h->sender))
 		p->fetching_ns = r->me.now_ns;
+	if (set_has(hears, h->sender) && h->seq < r->start.seq)
+		p->fetched_rank = r->start.rank;
 	if (standing.early != 0) {
 		p->lagged_ns = r->me.now_ns;
 		p->lag_ns = max_u64(p->lag_ns, standing.early == 1 ? TIME_NEVER : standing.early);

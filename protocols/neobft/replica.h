@@ -96,15 +96,16 @@ struct stand {
 struct peer {
 	struct gaps gaps;
 	uint64_t wish;
-	uint64_t rank;	      /* of its log: the highest that a STATUS has told */
-	uint64_t stable_seq;  /* likewise, of its stable checkpoints */
-	uint64_t executed;    /* by its last STATUS */
-	uint64_t heard_ns;    /* when that came */
-	uint64_t linked_ns;   /* when it last said that it hears this replica and can lead */
-	uint64_t fetching_ns; /* when it last said that it fetches a state; 0: never */
-	uint64_t lagged_ns;   /* when it last sent an early STATUS; 0: never */
-	uint64_t answered_ns; /* when its STATUS was last answered */
-	uint64_t asked_rank;  /* of the STATUS last answered */
+	uint64_t rank;	       /* of its log: the highest that a STATUS has told */
+	uint64_t stable_seq;   /* likewise, of its stable checkpoints */
+	uint64_t executed;     /* by its last STATUS */
+	uint64_t heard_ns;     /* when that came */
+	uint64_t linked_ns;    /* when it last said that it hears this replica and can lead */
+	uint64_t fetching_ns;  /* when it last said that it fetches a state; 0: never */
+	uint64_t fetched_rank; /* of the last starting state that it had to fetch */
+	uint64_t lagged_ns;    /* when it last sent an early STATUS; 0: never */
+	uint64_t answered_ns;  /* when its STATUS was last answered */
+	uint64_t asked_rank;   /* of the STATUS last answered */
 	uint64_t asked_stable;
 	uint64_t stuck_ns; /* the first early one since its last ordinary one; 0: none */
 	uint64_t lag_ns;   /* the longest lag that its early ones have reported since */

@@ -60,7 +60,15 @@ checkpoint_waits(const struct neobft *r)
 	return r->voted > r->stable || informed < r->me.quorum;
 }
 
-/* While a view change or a checkpoint waits: those, even deaf, that fetch a starting state. */
+/* Once it has the view's starting state, a laggard still has to save it and fetch the log. */
+static bool
+catches_up(const struct neobft *r, uint32_t replica)
+{
+	return r->active && r->peers[replica].fetched_rank == r->start.rank &&
+	       r->stable <= r->start.seq && r->backoff.doublings == BACKOFF_DOUBLINGS_MAX;
+}
+
+/* While a view change or a checkpoint waits: those that fetch a starting state, or did just now. */
 static replica_set
 laggards_find(const struct neobft *r)
 {
@@ -71,7 +79,8 @@ laggards_find(const struct neobft *r)
 		const struct peer *p = &r->peers[set_first(left)];
 		uint64_t heard_ns = min_u64(p->fetching_ns + gaps_ns(&p->gaps), r->me.now_ns);
 		bool fetches = p->fetching_ns != 0 && leniency_trusts(&r->me, heard_ns);
-		if (fetches && p->executed < r->start.seq)
+		if ((fetches && p->executed < r->start.seq) ||
+		    (catches_up(r, set_first(left)) && leniency_trusts(&r->me, p->heard_ns)))
 			laggards |= left & -left;
 	}
 	return laggards;
@@ -85,7 +94,8 @@ laggards_find(const struct neobft *r)
 static bool
 awaits_laggard(const struct neobft *r)
 {
-	return is_laggard(r) || (r->active && laggards_find(r) != 0);
+	return is_laggard(r) || catches_up(r, r->me.config.self) ||
+	       (r->active && laggards_find(r) != 0);
 }
 
 /* Of a view that can succeed. */
@@ -578,7 +588,7 @@ patience_ns(const struct neobft *r)
 	replica_set staying = staying_find(r);
 	bool led = r->active || (staying & replica_bit((uint32_t)neobft_leader(r))) != 0;
 	led &= r->active || !r->offered.present || !offer_is_unprovable(r);
-	bool viable = neobft_awaits_state(r) || is_laggard(r) ||
+	bool viable = neobft_awaits_state(r) || is_laggard(r) || catches_up(r, r->me.config.self) ||
 		      (led && quorum_count(staying) >= r->me.quorum);
 	return viable ? viable_timeout_ns(r) : churn_timeout_ns(&r->churn, &r->me);
 }

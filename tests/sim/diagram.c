@@ -161,7 +161,8 @@ amount_append(const struct sim *sim, struct row *row, const struct fault *f)
 	} else if (f->kind == FAULT_JITTER || f->kind == FAULT_SLOW || f->kind == FAULT_LATE ||
 		   f->kind == FAULT_SLOW_DISK || f->kind == FAULT_CLOCK_JUMP ||
 		   f->kind == FAULT_SLOW_BATCHES || f->kind == FAULT_BURSTS ||
-		   f->kind == FAULT_BACKLOG || f->kind == FAULT_FLAP) {
+		   f->kind == FAULT_BACKLOG || f->kind == FAULT_FLAP ||
+		   f->kind == FAULT_RESTART_LOOP) {
 		append(row, ", %.3f ms", (double)f->amount * 1e-6);
 	} else if (f->kind == FAULT_OMISSION || f->kind == FAULT_DEFERRAL) {
 		append(row, ", %u %% of some types", fault_omission_of(f->amount).percent);

@@ -83,6 +83,7 @@ static const char *const names[FAULT_KINDS_COUNT] = {
     [FAULT_BLACK_HOLE] = "black-hole",
     [FAULT_BACKLOG] = "backlog",
     [FAULT_FLAP] = "flap",
+    [FAULT_RESTART_LOOP] = "restart-loop",
     [FAULT_MESSAGE_LOST] = "message-lost",
     [FAULT_MESSAGE_DUPLICATED] = "message-duplicated",
     [FAULT_MESSAGE_CORRUPTED] = "message-corrupted",

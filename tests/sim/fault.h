@@ -96,6 +96,7 @@ enum fault_kind {
 	FAULT_BLACK_HOLE,
 	FAULT_BACKLOG, /* a queue grows, until it delays messages by `amount` ns */
 	FAULT_FLAP, /* `from` are cut off briefly in turn, at intervals that grow to `amount` ns */
+	FAULT_RESTART_LOOP, /* `from` lose power every `amount` ns, and are back almost at once */
 	/* One message: the amount-th of the link from `from` to `to`. */
 	FAULT_MESSAGE_LOST,
 	FAULT_MESSAGE_DUPLICATED,

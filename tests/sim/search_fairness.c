@@ -88,11 +88,16 @@ sequencers_race(struct drawer *d)
 	replica_set degraded = one_of(d, d->sequencers);
 	replica_set sound = d->sequencers & ~degraded;
 	enum fault_kind kind = PICK(&d->random, FAULT_SLOW, FAULT_BURSTS, FAULT_SLOW_BATCHES);
-	uint64_t most = kind == FAULT_SLOW_BATCHES ? 9 : 2 * SEQUENCER_GAP_TIMEOUTS;
+	uint64_t most = kind == FAULT_SLOW_BATCHES ? 9 : 2 * SEQUENCER_GAP_TIMEOUTS + 4;
 	uint64_t amount = (1 + below(d, most)) * d->timeout_ns / 2;
 	search_earlier_faults_end(d);
 	step_now(d, STEPS_COUNT);
-	link_add(d, FAULT_BLACK_HOLE, degraded, d->all, 2 * sizeof(struct message_header));
+	uint64_t size = sizeof(struct message_header) + below(d, 65);
+	uint64_t ways = 1 + below(d, 3);
+	if ((ways & 1) != 0)
+		link_add(d, FAULT_BLACK_HOLE, degraded, d->all, size);
+	if ((ways & 2) != 0)
+		link_add(d, FAULT_BLACK_HOLE, d->all, degraded, size);
 	link_add(d, kind, sound, d->replicas | d->clients, amount);
 	if (kind != FAULT_SLOW_BATCHES && chance(d, 50))
 		link_add(d, kind, d->replicas, sound, amount);
@@ -636,6 +641,27 @@ slow_voter_add(struct drawer *d)
 	lasting_add(d, (struct fault){.kind = FAULT_CRASH, .from = leader});
 }
 
+/* Up to f replicas keep restarting, and so forget how slow the others are. */
+static void
+restart_loop_add(struct drawer *d)
+{
+	replica_set looping = several_of(d, d->replicas, 1 + (uint32_t)below(d, d->model->faults));
+	uint64_t slowness_ns = PICK(&d->random, 1, 4, 8, 8, 16) * d->timeout_ns / 8;
+	search_earlier_faults_end(d);
+	wait_for(d, CUE_RECOVERED);
+	step_now(d, 1);
+	link_add(d, FAULT_LEADER, looping, looping, 0);
+	step_now(d, STEPS_COUNT);
+	if (chance(d, 30))
+		link_add(d, FAULT_SLOW_DISK, d->replicas & ~looping, 0, slowness_ns);
+	else
+		link_add(d, FAULT_SLOW, d->replicas, d->replicas, slowness_ns);
+	for (; looping != 0; looping &= looping - 1)
+		link_add(d, FAULT_RESTART_LOOP, looping & -looping, 0,
+		    d->timeout_ns + below(d, 12 * slowness_ns));
+	add(d, (struct fault){.kind = FAULT_FULL_LOAD, .amount = 2});
+}
+
 static void
 hindrances_add(struct drawer *d, bool liars_go_on)
 {
@@ -724,6 +750,9 @@ search_fairness_ending(struct drawer *d, bool liars_go_on)
 	else if (d->sequencers == 0 && !d->model->byzantine && d->model->durable &&
 		 d->sim->options.clients <= FEW_CLIENTS && chance(d, 6))
 		slow_voter_add(d);
+	else if (d->liars == 0 && d->model->durable && d->sim->options.clients <= FEW_CLIENTS &&
+		 chance(d, 7))
+		restart_loop_add(d);
 	else if (d->liars == 0 && d->model->faults > 1 && chance(d, 15))
 		rivals_degrade(d);
 	else if (d->liars == 0 && chance(d, d->model->faults > 1 ? 20 : 3))

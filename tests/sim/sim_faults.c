@@ -3,10 +3,11 @@
 #include <inttypes.h>
 
 #include "crypto/usig.h"
+#include "protocols/common/numbers.h"
 #include "sim.h"
 #include "sim_network.h"
 
-enum { STREAM_RESET = 0xc10c, FAILING_PPM = 300000 };
+enum { STREAM_RESET = 0xc10c, FAILING_PPM = 300000, LOOP_DOWN_PART = 64 };
 
 /* Would more than f replicas be without what they promised? One that still recovers counts once. */
 static bool
@@ -102,6 +103,23 @@ disk_follow(struct sim_node *node, bool broken)
 	node->disk_broken = broken;
 }
 
+static bool
+loop_is_down(const struct sim *sim, const struct fault *f)
+{
+	return f->kind == FAULT_RESTART_LOOP && f->amount != 0 &&
+	       (sim->now_ns - f->start_ns) % f->amount < f->amount / LOOP_DOWN_PART;
+}
+
+/* When an active fault next changes anything. */
+static uint64_t
+edge_ns(const struct sim *sim, const struct fault *f)
+{
+	if (f->kind != FAULT_RESTART_LOOP || f->amount == 0)
+		return f->end_ns;
+	uint64_t cut_ns = sim->now_ns - (sim->now_ns - f->start_ns) % f->amount;
+	return min_u64(f->end_ns, cut_ns + f->amount / (loop_is_down(sim, f) ? LOOP_DOWN_PART : 1));
+}
+
 /* What the faults that are active now make of a node. */
 static void
 node_follow(struct sim_node *node)
@@ -119,7 +137,8 @@ node_follow(struct sim_node *node)
 		const struct fault *f = &sim->schedule.list[sim->active[i]];
 		if (!set_has(f->from, node->index))
 			continue;
-		bool unplugged = f->kind == FAULT_POWER || f->kind == FAULT_DAMAGE;
+		bool unplugged =
+		    f->kind == FAULT_POWER || f->kind == FAULT_DAMAGE || loop_is_down(sim, f);
 		down |= f->kind == FAULT_CRASH || f->kind == FAULT_AMNESIA || unplugged;
 		node->unplugged |= unplugged;
 		node->damaged |= f->kind == FAULT_DAMAGE;
@@ -234,8 +253,8 @@ faults_turn(struct sim *sim)
 	    sim->schedule.list[sim->schedule_next].start_ns < sim->fault_edge_ns)
 		sim->fault_edge_ns = sim->schedule.list[sim->schedule_next].start_ns;
 	for (uint32_t i = 0; i < sim->active_count; i++) {
-		uint64_t end_ns = sim->schedule.list[sim->active[i]].end_ns;
-		sim->fault_edge_ns = end_ns < sim->fault_edge_ns ? end_ns : sim->fault_edge_ns;
+		const struct fault *f = &sim->schedule.list[sim->active[i]];
+		sim->fault_edge_ns = min_u64(sim->fault_edge_ns, edge_ns(sim, f));
 	}
 }
 

@@ -506,7 +506,7 @@ search_admit(struct sim *sim, const struct fault *f)
 {
 	replica_set replicas = f->from & set_below(sim->replicas_count);
 	sim->disturbed |= f->kind == FAULT_CORRUPT;
-	if (!fault_is_lie(f->kind) && f->kind != FAULT_FLOOD &&
+	if (!fault_is_lie(f->kind) && f->kind != FAULT_FLOOD && f->kind != FAULT_RESTART_LOOP &&
 	    !(f->kind == FAULT_WALL_CLOCK && sim->options.mode->trusted))
 		return true;
 	if (steps_exceed(sim, &(struct fault){.kind = FAULT_SILENT, .from = replicas}) ||

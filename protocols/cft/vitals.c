@@ -160,8 +160,7 @@ vitals_latency_ns(const struct vitals *v)
 		const struct vitals_peer *peer = &v->peers[i];
 		/* A peer cannot answer while all its envelopes wait for its disk. */
 		uint64_t mute_ns = MUTE_WRITES * peer->disk_ns;
-		/* Answers to a former life's probes measure nothing. */
-		if (!peer->abstains && peer->round_trip_ns != 0 &&
+		if (!peer->abstains &&
 		    vitals_alive_ns(v, peer->answered_ns) + mute_ns > v->me->now_ns)
 			voters |= replica_bit(i);
 	}

@@ -12,8 +12,6 @@ enum {
 	DEPOSED_TIMEOUTS = 4,	   /* in which a leader that was given up gets no pre-vote */
 	CALM_TIMEOUTS = 64,	   /* of service under one leader, which clear the suspects */
 	RELAY_TIMEOUTS = 3,	   /* in which a lost relay is repeated, also through others */
-	NEWCOMER_LATENCIES = 16,   /* in which the others time out, and hold an election */
-	NEWCOMER_TIMEOUTS_MAX = 128,
 };
 
 static void campaign(struct raft *r, enum raft_role role, struct outbox *out);
@@ -208,13 +206,21 @@ raft_on_election_timeout(struct raft *r, struct outbox *out)
 		raft_become_leader(r, out);
 }
 
+/* It has restarted from its journal, and has heard no leader since. */
+static bool
+is_newcomer(const struct raft *r)
+{
+	return r->replayed && r->counts.leaders == 0;
+}
+
 static void
 votes_request(const struct raft *r, struct outbox *out)
 {
 	const struct draft request = {
 	    .type = r->role == RAFT_CANDIDATE ? RAFT_REQUEST_VOTE : RAFT_PRE_VOTE,
 	    .seq = r->log.last,
-	    .digest32 = &(struct raft_ballot){.last_term = r->log.last_term},
+	    .digest32 =
+		&(struct raft_ballot){.last_term = r->log.last_term, .newcomer = is_newcomer(r)},
 	};
 	raft_send(r, member_others(&r->me), request, out);
 }
@@ -315,13 +321,6 @@ is_calm(const struct raft *r)
 	       r->log.committed > r->deposed_index && raft_starved_ns(r) <= timeout_ns;
 }
 
-/* It has restarted from its journal, and has heard no leader since. */
-static bool
-is_newcomer(const struct raft *r)
-{
-	return r->replayed && r->counts.leaders == 0;
-}
-
 /*
  * Raft needs a timeout well above the time of a broadcast (3.9). Each new term doubles it, but only
  * as far as the measured network and disks explain, so it is short again after an outage.
@@ -369,7 +368,7 @@ raft_election_tick(struct raft *r, struct outbox *out)
 	if (is_calm(r))
 		r->calm_ns = r->me.now_ns;
 	if (r->backoff.doublings > 0 || r->following.unheard || r->following.probed ||
-	    is_newcomer(r) || raft_starved_ns(r) > r->me.config.view_timeout_ns)
+	    raft_starved_ns(r) > r->me.config.view_timeout_ns)
 		vitals_ask(&r->vitals, out);
 	r->following.probed = false;
 	if (r->role == RAFT_PRE_CANDIDATE || r->role == RAFT_CANDIDATE)
@@ -399,19 +398,6 @@ campaign(struct raft *r, enum raft_role role, struct outbox *out)
 }
 
 /*
- * A restart undoes the doubled timeout, so a replica that keeps crashing could begin every election
- * and finish none. Where the network or the disks are slow, the others get their turn first.
- */
-static bool
-defers_after_restart(const struct raft *r)
-{
-	uint64_t latency_ns = vitals_latency_ns(&r->vitals);
-	uint64_t timeouts = NEWCOMER_LATENCIES * latency_ns / r->me.config.view_timeout_ns;
-	timeouts = latency_ns == 0 ? PRE_VOTE_TIMEOUTS : min_u64(timeouts, NEWCOMER_TIMEOUTS_MAX);
-	return is_newcomer(r) && r->tick < timeouts * RAFT_TICKS_PER_TIMEOUT;
-}
-
-/*
  * Pre-votes that were held up may reach all rivals at once, which undoes their random timeouts. So
  * with no leader, or one that it has given up, a replica that wins them late first waits for a new
  * random time.
@@ -420,8 +406,6 @@ static void
 pre_vote_won(struct raft *r, struct outbox *out)
 {
 	bool late = r->me.now_ns - r->campaign_ns > r->me.config.view_timeout_ns / LATE_PART;
-	if (defers_after_restart(r))
-		return;
 	if (!late || (r->leader != RAFT_NOBODY && !r->following.unheard)) {
 		campaign(r, RAFT_CANDIDATE, out);
 	} else if (!r->hesitates) {
@@ -485,6 +469,20 @@ grant(const struct raft *r, const struct message_header *request, uint8_t type, 
 	member_say(&r->me, replica_bit(request->sender), &echo, out);
 }
 
+/*
+ * A restart undoes the doubled timeout, so a replica that keeps crashing could begin every election
+ * and finish none. It gets a pre-vote only from one that has had time to win without it.
+ */
+static bool
+has_had_its_turn(const struct raft *r, uint32_t newcomer)
+{
+	uint64_t others_ns = vitals_others_ns(&r->vitals, replica_bit(newcomer), VITALS_VOTERS);
+	uint64_t turn_ns = min_u64(backoff_timeout_ns(&r->backoff, &r->me),
+	    r->me.config.view_timeout_ns + LATENCIES_PER_TIMEOUT * others_ns);
+	return r->role == RAFT_PRE_CANDIDATE &&
+	       r->me.now_ns - r->campaign_ns >= max_u64(r->timeout_ns, turn_ns);
+}
+
 /* A pre-vote changes no term or vote. It is refused while a leader is heard. */
 void
 raft_on_pre_vote(struct raft *r, const struct message_header *h, struct outbox *out)
@@ -503,7 +501,8 @@ raft_on_pre_vote(struct raft *r, const struct message_header *h, struct outbox *
 	const struct raft_ballot *ballot = (const void *)h->digest;
 	bool was_fit = r->following.unheard && ballot->last_term == r->log.last_term &&
 		       h->seq >= r->following.trusted_last;
-	if (h->view >= r->me.view && !led && !deposed && !r->recovering &&
+	bool early = ballot->newcomer != 0 && !is_newcomer(r) && !has_had_its_turn(r, h->sender);
+	if (h->view >= r->me.view && !led && !deposed && !early && !r->recovering &&
 	    (may_lead(r, h) || was_fit))
 		grant(r, h, RAFT_PRE_VOTE_REPLY, out);
 }

@@ -73,7 +73,7 @@ struct admission {
 /* Untried sequencers have lost a session to a tried one, and have not answered since. */
 struct sequenced_race {
 	replica_set losers;
-	uint64_t view;	   /* the first in which that happened, ... */
+	uint64_t view;	   /* of that session, ... */
 	uint64_t asked_ns; /* ... and when they were asked then */
 };
 

@@ -3,6 +3,7 @@
 #include "protocols/cft/sequenced/sequenced.h"
 
 enum { SESSION_TIMEOUTS = 5 }; /* that a new leader waits for a sequencer, beside a round trip */
+enum { HEAD_START_TIMEOUTS = 32 }; /* at most: half the longest timeout */
 
 /* ---- stamps ------------------------------------------------------------------------ */
 
@@ -54,17 +55,24 @@ sequencers_tried(const struct sequenced *s)
 	return s->tried_leading != 0 ? s->tried_leading : s->tried;
 }
 
+/* A later answer may be that of a sequencer that was down, and no head start is as long. */
+static bool
+race_is_open(const struct vr *r)
+{
+	const struct sequenced_race *race = &sequenced_of(r)->race;
+	return race->losers != 0 &&
+	       r->me.now_ns - race->asked_ns <= HEAD_START_TIMEOUTS * r->me.config.view_timeout_ns;
+}
+
 /* A sound sequencer may be distant, or answer behind the requests of an old session. */
 static void
 race_judge(struct vr *r, replica_set winner)
 {
 	struct sequenced *s = sequenced_of(r);
 	replica_set tried = sequencers_tried(s);
-	if ((winner & tried) == 0)
-		return;
-	if (s->race.losers == 0)
-		s->race = (struct sequenced_race){.view = r->me.view, .asked_ns = s->asked_ns};
-	s->race.losers = sequencers_all(&r->me.config) & ~tried;
+	if ((winner & tried) != 0 && !race_is_open(r))
+		s->race = (struct sequenced_race){
+		    sequencers_all(&r->me.config) & ~tried, r->me.view, s->asked_ns};
 }
 
 /* A loser's answer, also for a view that has ended, shows how long a race must wait for it. */
@@ -72,8 +80,7 @@ static void
 loser_time(struct vr *r, const struct message_header *h)
 {
 	struct sequenced *s = sequenced_of(r);
-	if (!set_has(s->race.losers, h->sender) || h->view < s->race.view ||
-	    bft_primary(&r->me.config, r->me.config.instance, h->view) != r->me.config.self)
+	if (!set_has(s->race.losers, h->sender) || h->view != s->race.view || !race_is_open(r))
 		return;
 	s->outrun_ns = max_u64(s->outrun_ns, r->me.now_ns - s->race.asked_ns);
 	s->race.losers = 0;
@@ -154,7 +161,7 @@ head_start_ns(const struct vr *r)
 {
 	if (r->backoff.doublings < BACKOFF_DOUBLINGS_MAX || sequencers_tried(sequenced_of(r)) == 0)
 		return 0;
-	return min_u64(sequenced_of(r)->outrun_ns, backoff_timeout_ns(&r->backoff, &r->me) / 2);
+	return sequenced_of(r)->outrun_ns;
 }
 
 /* First one sequencer is asked, then all. But those that views have failed with must not win. */

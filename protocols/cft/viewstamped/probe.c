@@ -96,9 +96,6 @@ slow_leader_ns(const struct vr *r)
 	uint64_t write_ns = min_u64(leader->disk_ns, r->me.config.view_timeout_ns);
 	if (!is_last_resort(r) || vr_leads(r) || leader_gives_up(r))
 		return 0;
-	/* One that says that its disk hangs is not merely silent. */
-	if (leader->abstains && !lacks_sequencer(r))
-		return 0;
 	return max_u64(leader->fit_ns + LENIENCY_TIMEOUTS * write_ns, long_write_ns(r, leader));
 }
 

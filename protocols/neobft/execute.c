@@ -306,6 +306,7 @@ neobft_execute_install(struct neobft *r, const struct vote *fetched, struct outb
 	bool ahead = fetched->seq > r->delivered;
 	move_end(r, fetched->seq);
 	neobft_self(r)->fetched_rank = fetched->rank;
+	neobft_self(r)->fetching_ns = r->me.now_ns;
 	r->stranded = false;
 	r->anchor = fetched->seq;
 	r->buried = 0;

@@ -60,12 +60,17 @@ checkpoint_waits(const struct neobft *r)
 	return r->voted > r->stable || informed < r->me.quorum;
 }
 
-/* Once it has the view's starting state, a laggard still has to save it and fetch the log. */
+/* With the view's starting state, a laggard has one more timeout to save it and fetch the log. */
 static bool
 catches_up(const struct neobft *r, uint32_t replica)
 {
-	return r->active && r->peers[replica].fetched_rank == r->start.rank &&
-	       r->stable <= r->start.seq && r->backoff.doublings == BACKOFF_DOUBLINGS_MAX;
+	const struct peer *p = &r->peers[replica];
+	uint64_t executed = replica == r->me.config.self ? r->executed : p->executed;
+	if (!r->active || r->backoff.doublings < BACKOFF_DOUBLINGS_MAX || r->stable > r->start.seq)
+		return false;
+	return p->fetched_rank == r->start.rank && executed >= r->start.seq &&
+	       r->me.now_ns - p->fetching_ns <=
+		   timer_doubled(neobft_timeout_ns(r), r->laggard_doublings);
 }
 
 /* While a view change or a checkpoint waits: those that fetch a starting state, or did just now. */

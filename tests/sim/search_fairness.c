@@ -360,9 +360,19 @@ slow_sole_leader_add(struct drawer *d)
 	replica_set leader = one_of(d, d->replicas);
 	search_earlier_faults_end(d);
 	step_now(d, STEPS_COUNT);
-	uint64_t timeouts = PICK(&d->random, 4, 6, 12);
-	link_add(d, FAULT_SLOW_DISK, leader, 0, timeouts * d->timeout_ns);
 	replica_set others = d->replicas & ~leader;
+	/* The others may lose only one client node's requests, and serve the rest at full speed. */
+	if (chance(d, 25)) {
+		link_add(d, FAULT_SLOW_DISK, leader, 0, PICK(&d->random, 1, 2) * d->timeout_ns);
+		add(d, (struct fault){.kind = FAULT_BLACK_HOLE,
+			   .type = MESSAGE_REQUEST,
+			   .from = d->sequencers,
+			   .to = others,
+			   .amount = set_lower(one_of(d, d->clients))});
+		add(d, (struct fault){.kind = FAULT_FULL_LOAD, .from = leader, .amount = 2});
+		return;
+	}
+	link_add(d, FAULT_SLOW_DISK, leader, 0, PICK(&d->random, 4, 6, 12) * d->timeout_ns);
 	/* Those that lose only long frames get sessions, and fill their turns with no-ops. */
 	replica_set lossy = chance(d, 30) ? 0 : some_of(d, others);
 	uint64_t size = sizeof(struct message_header);
@@ -654,11 +664,16 @@ restart_loop_add(struct drawer *d)
 	step_now(d, STEPS_COUNT);
 	if (chance(d, 30))
 		link_add(d, FAULT_SLOW_DISK, d->replicas & ~looping, 0, slowness_ns);
-	else
+	else if (chance(d, 50))
 		link_add(d, FAULT_SLOW, d->replicas, d->replicas, slowness_ns);
+	else
+		link_add(
+		    d, FAULT_SLOW, d->replicas & ~looping, d->replicas & ~looping, slowness_ns);
+	if (chance(d, 40))
+		link_add(d, FAULT_SLOW_DISK, looping, 0, span(d, d->timeout_ns));
 	for (; looping != 0; looping &= looping - 1)
 		link_add(d, FAULT_RESTART_LOOP, looping & -looping, 0,
-		    d->timeout_ns + below(d, 12 * slowness_ns));
+		    d->timeout_ns + span(d, 12 * slowness_ns));
 	add(d, (struct fault){.kind = FAULT_FULL_LOAD, .amount = 2});
 }
 

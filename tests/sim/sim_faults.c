@@ -143,8 +143,8 @@ node_follow(struct sim_node *node)
 		node->unplugged |= unplugged;
 		node->damaged |= f->kind == FAULT_DAMAGE;
 		node->damaged_ever |= node->damaged;
-		/* A sequencer has no disk. */
-		node->forgets |= f->kind == FAULT_AMNESIA || (unplugged && node->sequencer != NULL);
+		bool diskless = node->client == NULL && node->disk == NULL;
+		node->forgets |= f->kind == FAULT_AMNESIA || (unplugged && diskless);
 		paused |= f->kind == FAULT_PAUSE;
 		rate = f->kind == FAULT_CLOCK_RATE ? f->amount : rate;
 		broken |= f->kind == FAULT_BROKEN_DISK;

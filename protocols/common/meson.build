@@ -5,6 +5,7 @@ protocols_sources += files(
   'log.c',
   'log_journal.c',
   'outlines.c',
+  'progress.c',
   'reads.c',
   'relays.c',
   'replies.c',

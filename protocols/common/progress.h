@@ -11,7 +11,7 @@
 #include "protocols/common/numbers.h"
 
 enum {
-	PROGRESS_RANGE_MAX = 32,  /* entries that are asked for at once */
+	PROGRESS_RANGE_MAX = 32,  /* entries that are asked for at once, on a short link */
 	PROGRESS_STEP_NS = 25000, /* of a long round trip, for each entry of a range */
 	PROGRESS_RETRY_PART = 4,  /* of the view timeout, until they are asked for again */
 };
@@ -85,32 +85,21 @@ progress_next(struct progress *p, const struct log *log, uint32_t *replica)
 struct progress_gap {
 	uint64_t end; /* 0: nothing is on its way */
 	uint64_t asked_ns;
+	/* That range as it was before any retry, to time it. */
+	struct progress_window {
+		uint64_t first, last;
+		uint64_t asked_ns;
+		uint64_t arrived_ns; /* of its first entry; 0: not yet */
+		uint64_t trip_ns;    /* of the range before, if this one is larger for that */
+	} window;
 };
 
-/* Repair takes a round trip for each range, and must be faster than the log grows. */
-static inline uint64_t
-progress_range_max(const struct protocol_config *config)
-{
-	uint64_t far = config->round_trip_ns / PROGRESS_STEP_NS;
-	far = far < config->checkpoint_interval ? far : config->checkpoint_interval;
-	return far > PROGRESS_RANGE_MAX ? far : PROGRESS_RANGE_MAX;
-}
-
 /* Entries are missing from `seq` on. True: ask for those up to gap->end now. */
-static inline bool
-progress_ask(struct progress_gap *gap, const struct log *log, uint64_t seq)
-{
-	const struct member *me = log->me;
-	if (seq <= gap->end &&
-	    me->now_ns - gap->asked_ns < me->config.view_timeout_ns / PROGRESS_RETRY_PART)
-		return false;
-	/* A retry asks for no more than is overdue: later entries may be what displaces those. */
-	uint64_t last = seq + progress_range_max(&me->config) - 1;
-	last = seq <= gap->end ? min_u64(last, gap->end) : last;
-	*gap = (struct progress_gap){seq, me->now_ns};
-	while (gap->end < last && !log_is_staged(log, (struct log_id){gap->end + 1, me->view}))
-		gap->end++;
-	return true;
-}
+bool progress_ask(struct progress_gap *gap, const struct log *log, uint64_t seq);
+
+/* For owners with retries of their own. Call the first whenever entries may have arrived. */
+void progress_note(struct progress_gap *gap, const struct member *me, uint64_t seq);
+/* The last entry to ask for now. */
+uint64_t progress_window_open(struct progress_gap *gap, const struct member *me, uint64_t seq);
 
 #endif

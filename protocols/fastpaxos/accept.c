@@ -87,10 +87,10 @@ entries_adopt(struct vr *r, uint64_t first, struct outbox *out)
 static void
 entries_fetch(struct vr *r, uint64_t first, struct outbox *out)
 {
+	progress_note(&r->gap, &r->me, first);
 	if (first <= r->gap.end && r->me.now_ns - r->gap.asked_ns < fastpaxos_patience_ns(r))
 		return;
-	r->gap.end =
-	    min_u64(first + progress_range_max(&r->me.config) - 1, specpaxos_of(r)->target);
+	r->gap.end = min_u64(progress_window_open(&r->gap, &r->me, first), specpaxos_of(r)->target);
 	fastpaxos_fetch(r, first, out);
 }
 

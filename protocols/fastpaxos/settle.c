@@ -246,10 +246,11 @@ requests_fetch(struct vr *r, struct outbox *out)
 {
 	uint64_t first = r->log.last + 1;
 	uint64_t end = first;
+	progress_note(&r->gap, &r->me, first);
 	if (first <= r->gap.end)
 		return;
-	while (
-	    end + 1 < first + progress_range_max(&r->me.config) && pick(r, ballot_of(r, end + 1)))
+	uint64_t last = progress_window_open(&r->gap, &r->me, first);
+	while (end < last && pick(r, ballot_of(r, end + 1)))
 		end++;
 	r->gap.end = end;
 	fastpaxos_fetch(r, first, out);

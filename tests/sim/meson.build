@@ -86,6 +86,7 @@ sim_library_sources = files(
   'sim_unit.c',
   'sim_views.c',
   'swarm.c',
+  'swarm_admit.c',
   'swarm_draw.c',
   'swarm_focus.c',
   'swarm_sizes.c',

@@ -11,6 +11,7 @@
 #include "protocols/common/timers.h"
 #include "protocols/common/wire.h"
 #include "search_rounds.h"
+#include "swarm_play.h"
 
 enum {
 	STEP_EVENTS = 50000, /* that each step adds to the limit of a run: there may be hundreds */
@@ -21,53 +22,16 @@ enum {
 	LEAP_TIMEOUTS = 32,
 	LEAP_HOPS = 12,	       /* between two leaps: enough for a view change */
 	FETCHING_ROUNDS = 6,   /* of 20 timeouts, in which a leader may keep fetching states */
-	PACED_SLOTS = 4,       /* in a view timeout, at least: see apply_pace_charge() */
 	TRANSFER_TRIPS = 16,   /* that are allowed on top of ADAPT_TIMEOUTS */
 	CATCH_UP_WRITES = 128, /* likewise, of the only replica that gets stamped requests */
-	ADAPT_TIMEOUTS = 1000, /* in which a cluster must adapt to a slow network */
 	CONFINED_TIMEOUTS = 20,
 	SPEED_ROUNDS = 20,
-	CROWD_CLIENTS = 64,
 	CALM_TIMEOUTS = 4,
 	CALM_HOPS = 16, /* of a request that meets several collisions */
 	SEARCH_INTERVAL_MAX = 16,
 };
 
-/* What was last seen of a replica; a change is a cue. */
-struct seen {
-	uint64_t view;
-	uint64_t stable;
-	uint64_t position;
-	bool fetching;
-};
-
-static struct play {
-	struct random random;
-	uint64_t pace_ns;    /* between two rounds of requests */
-	uint64_t round_ns;   /* the time of the next round */
-	uint64_t drained_ns; /* messages and writes that faults have delayed are through by then */
-	uint64_t leaped_ns;  /* when clocks last leapt */
-	replica_set
-	    prolonged;	     /* replicas whose disks were writing then, or at a leap just before */
-	replica_set cut_off; /* replicas that clients will never reach again, mask */
-	replica_set slow;    /* replicas whose disks stay slow, mask */
-	bool distant;	     /* some links stay slow, so speed is not judged */
-	replica_set reached; /* the one replica that clients still reach; 0: not so */
-	uint64_t proposed;   /* 1 + the highest view with a proposal */
-	const struct fault *full_load; /* that is being played; NULL: none */
-	uint64_t confined_ns;	       /* until then, the awaited client's links stay as they are */
-	uint32_t awaited_client;
-	struct {
-		uint64_t timestamp;
-		uint32_t operation;
-	} replied[SIM_SLOTS_MAX]; /* each client's last request that some replica has answered */
-	uint32_t played;	  /* faults of sim->cued */
-	uint32_t awaited;	  /* enum fault_cue; CUES_COUNT: none, or it was given */
-	uint16_t actor;		  /* the replica that gave the last cue */
-	uint16_t peer;		  /* the receiver, if that cue was a message between replicas */
-	uint32_t sent[UINT8_MAX + 1]; /* messages of each type */
-	struct seen seen[SIM_DRAWN_REPLICAS_MAX];
-} play;
+struct play play;
 
 static const struct sim_history *
 history_of(const struct sim *sim)
@@ -384,77 +348,6 @@ swarm_roles_resolve(const struct sim *sim, replica_set mask)
 	return nodes | (replica_set)((mask & ROLE_PEER) != 0) << play.peer;
 }
 
-/*
- * A node that still sends short messages passes for a slow one. Like a liar it can use up the
- * doubled timeout of the present view and of its own. Or each primary tries to fetch its log once.
- */
-static void
-degradation_excuse(struct sim *sim)
-{
-	uint32_t views = sim->config->protocol.byzantine ? 2 : sim->replicas_count;
-	uint64_t timeouts = 0;
-	for (uint32_t i = 1; i <= views; i++)
-		timeouts += UINT64_C(1)
-			    << min_u64(sim->report->view_max + i, BACKOFF_DOUBLINGS_MAX);
-	/* That may happen in each instance. And the leader slows down while such a node lags. */
-	timeouts = timeouts * sim->options.instances + sim->options.clients / PACED_SLOTS;
-	sim->service.excused = max_u64(sim->service.excused, timeouts);
-}
-
-/* Counts the node that a lasting fault strikes as faulty. False: that would be more than f. */
-static bool
-lasting_admit(struct sim *sim, const struct fault *f)
-{
-	replica_set clients = set_range(sim->replicas_count, sim->clients_count);
-	replica_set node = (f->from & clients) != 0 ? f->to : f->from;
-	replica_set others = set_below(sim->replicas_count) & ~node;
-	bool distant = sim->config->search && f->kind == FAULT_SLOW &&
-		       f->amount <= sim->options.view_timeout_ns / SWARM_DISTANT_PART;
-	/* A short log may then serve one client per round trip or write. */
-	bool crowd = sim->config->search && sim->options.clients >= CROWD_CLIENTS;
-	/* And a leader slows down for a laggard, until that has missed too many states. */
-	bool lags = f->kind == FAULT_UNHEARD && f->type == MESSAGE_BLOCKS;
-	if (distant || lags || (crowd && f->kind == FAULT_SLOW_DISK))
-		sim->service.excused =
-		    max_u64(sim->service.excused, sim->options.clients / PACED_SLOTS);
-	/* Distance is no fault. */
-	play.distant |= distant;
-	if (distant)
-		return true;
-	/* Clients need to reach only one replica, which then has to stay. */
-	if (sim->config->search && f->from == clients && set_count(node) > 1) {
-		if (sim->service.impaired != 0 || play.reached != 0 || (others & ~sim->core) != 0)
-			return false;
-		play.reached = others;
-		return true;
-	}
-	const struct fault loss = {.kind = FAULT_CRASH, .end_ns = FAULT_NEVER, .from = node};
-	/* A replica that only misses requests still votes, so one such does not count. In a search
-	 * it does: clients may have missed its replies. */
-	bool spared = f->kind == FAULT_ONE_WAY && f->from == clients && play.cut_off == 0 &&
-		      swarm_is_focused(sim->config->preset, sim->config->seed) &&
-		      sim->options.faults > 0 && !sim->config->search;
-	if ((!spared && steps_exceed(sim, &loss)) ||
-	    (node & (sim->config->protocol.needed | play.reached)) != 0)
-		return false;
-	replica_set replica = node & set_below(sim->replicas_count);
-	sim->steps.lost |= replica;
-	sim->service.impaired |= node & (replica | ~sim->liars); /* twins do not count again */
-	/* A hung disk may cost four of its earlier writes, and a leap has just prolonged those. */
-	if (f->kind == FAULT_SLOW_DISK && sim->config->protocol.byzantine &&
-	    (play.prolonged & node) != 0 &&
-	    sim->now_ns - play.leaped_ns < sim->options.view_timeout_ns)
-		sim->service.excused = max_u64(sim->service.excused, 1U << BACKOFF_DOUBLINGS_MAX);
-	if (f->from == clients)
-		play.cut_off |= replica;
-	else if (f->kind == FAULT_SLOW_DISK &&
-		 f->amount < ADAPT_TIMEOUTS * sim->options.view_timeout_ns)
-		play.slow |= replica;
-	else
-		sim->core &= ~node;
-	return true;
-}
-
 static void
 leaps_make(struct sim *sim, const struct fault *f)
 {
@@ -500,32 +393,16 @@ leader_await(struct sim *sim, const struct fault *f)
 	sim_fault_end(sim, outage);
 }
 
-/* A search draws each phase without knowing who is faulty by then. False: f would be exceeded. */
-static bool
-search_admit(struct sim *sim, const struct fault *f)
-{
-	replica_set replicas = f->from & set_below(sim->replicas_count);
-	sim->disturbed |= f->kind == FAULT_CORRUPT;
-	if (!fault_is_lie(f->kind) && f->kind != FAULT_FLOOD && f->kind != FAULT_RESTART_LOOP &&
-	    !(f->kind == FAULT_WALL_CLOCK && sim->options.mode->trusted))
-		return true;
-	if (steps_exceed(sim, &(struct fault){.kind = FAULT_SILENT, .from = replicas}) ||
-	    (replicas & play.reached) != 0)
-		return false;
-	sim->steps.lost |= replicas;
-	return true;
-}
-
 void
 swarm_fault_start(struct sim *sim, struct fault f)
 {
-	if (sim->config->search && !search_admit(sim, &f))
+	if (sim->config->search && !swarm_search_admit(sim, &f))
 		return;
 	/* Liars follow the roles from view to view: lie.c. */
 	if (!fault_is_lie(f.kind)) {
 		f.from = swarm_roles_resolve(sim, f.from);
 		f.to = swarm_roles_resolve(sim, f.to);
-		if (f.end_ns == FAULT_NEVER && !lasting_admit(sim, &f))
+		if (f.end_ns == FAULT_NEVER && !swarm_lasting_admit(sim, &f))
 			return;
 	}
 	/* A trusted counter cannot retract a proposal whose time is wrong: its replica is faulty.
@@ -566,7 +443,7 @@ heal(struct sim *sim)
 	for (uint32_t i = 0; i < sim->active_count; i++) {
 		const struct fault *f = &sim->schedule.list[sim->active[i]];
 		if (f->kind == FAULT_BLACK_HOLE || f->kind == FAULT_BACKLOG)
-			degradation_excuse(sim);
+			swarm_degradation_excuse(sim);
 		if (f->end_ns == FAULT_NEVER)
 			continue;
 		if (f->kind == FAULT_JITTER || f->kind == FAULT_SLOW ||

@@ -153,9 +153,10 @@ swarm_capacities_draw(struct sim *sim)
 	random_init(&r, sim->config->seed, STREAM_CAPACITIES);
 	sim->lane_ns = 10 * sim->around.service_ns;
 	/* With a few small buffers, a long log would arrive a few entries per retry. */
-	sim->around.journal_roomy |=
-	    sim->config->search && sim->options.mode->sequenced &&
-	    sim->config->seed % SEARCH_SEEDS_APART >= SEARCH_LONG_LOGS_FIRST;
+	bool long_log = sim->config->search && sim->options.mode->sequenced &&
+			sim->config->seed % SEARCH_SEEDS_APART >= SEARCH_LONG_LOGS_FIRST;
+	uint32_t assemblies_count = plan->assemblies_count;
+	sim->around.journal_roomy |= long_log;
 	if (PICK(&r, 0, 0, 0, 1) && plan->executor.undo_count > 0)
 		plan->executor.undo_count = PICK(&r, 4, 16, 64);
 	/* The least that plan_make() gives, where messages are large. */
@@ -167,6 +168,9 @@ swarm_capacities_draw(struct sim *sim)
 	}
 	if (swarm_is_strained(sim->config->preset, sim->config->seed))
 		scarcity_draw(sim);
+	/* So would its large entries, where the segments of a whole range arrive shuffled. */
+	if (long_log && !sim->around.fifo)
+		plan->assemblies_count = assemblies_count;
 	trace_note(sim,
 	    "%u replicas, %u instances, %u clients, batch %u, interval %u, undo log %u, "
 	    "values %u%s%s%s%s%s%s%s",

@@ -206,11 +206,15 @@ raft_on_election_timeout(struct raft *r, struct outbox *out)
 		raft_become_leader(r, out);
 }
 
-/* It has restarted from its journal, and has heard no leader since. */
+/*
+ * It has restarted from its journal, has heard no leader since, and its timeout may still be
+ * shorter than the others'. While terms keep failing, only faulty replicas remain newcomers.
+ */
 static bool
 is_newcomer(const struct raft *r)
 {
-	return r->replayed && r->counts.leaders == 0;
+	return r->replayed && r->counts.leaders == 0 &&
+	       r->backoff.doublings < BACKOFF_DOUBLINGS_MAX;
 }
 
 static void

@@ -291,7 +291,9 @@ stall_watch(struct raft *r)
 	else if (l->stalled_ns == 0)
 		l->stalled_ns = r->me.now_ns;
 	else if (r->me.now_ns - l->stalled_ns > wait_ns + r->jitter_ns) {
-		uint64_t shun_ns = SHUN_TIMEOUTS * r->me.config.view_timeout_ns;
+		/* It may first stall each of the other instances, for the longest timeout. */
+		uint64_t shun_ns =
+		    SHUN_TIMEOUTS * r->me.config.view_timeout_ns * r->me.config.instances_count;
 		raft_transfer_leadership(r, r->me.everybody & ~raft_deposed(r, shun_ns));
 		r->stalls.count += lags && r->stalls.count < STALL_DOUBLINGS;
 		l->stalled_ns = 0;

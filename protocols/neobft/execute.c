@@ -191,30 +191,30 @@ reply(const struct neobft *r, const struct result *result, bool tentative, struc
 }
 
 /*
- * Once a checkpoint after an earlier retry is stable, the result is final and f + 1 replies
- * suffice. That many correct replicas have voted for the checkpoint, so clients do not depend on
- * one that lags.
+ * Once a checkpoint after its execution is stable, the result is final and f + 1 replies suffice.
+ * That many correct replicas have voted for the checkpoint, so clients do not depend on one that
+ * lags.
  */
 static __attribute__((cold, noinline)) void
 reply_again(struct neobft *r, const struct result *result, struct outbox *out)
 {
-	struct retry *first = &r->retries[result->client];
 	r->rest_ns = 0;
-	if (first->seq == 0 || first->timestamp != result->timestamp)
-		*first = (struct retry){.timestamp = result->timestamp, .seq = r->delivered};
-	reply(r, result, first->seq > r->stable, out);
+	reply(r, result, r->final_at[result->client] > r->stable, out);
 }
 
 void
 neobft_execute_on_executed(struct neobft *r, const struct executed *e, struct outbox *out)
 {
 	bool speaks = neobft_speaks(r) && r->retrace == 0;
-	for (uint32_t i = 0; speaks && i < e->results_count; i++) {
+	for (uint32_t i = 0; i < e->results_count; i++) {
 		const struct result *result = &e->results[i];
-		if ((result->flags & (RESULT_STALE | RESULT_NEW | RESULT_DUPLICATE)) == 0)
-			reply(r, result, true, out);
-		else if ((result->flags & (RESULT_STALE | RESULT_NEW)) == 0)
+		if ((result->flags & (RESULT_STALE | RESULT_NEW | RESULT_DUPLICATE)) == 0) {
+			r->final_at[result->client] = e->seq;
+			if (speaks)
+				reply(r, result, true, out);
+		} else if (speaks && (result->flags & (RESULT_STALE | RESULT_NEW)) == 0) {
 			reply_again(r, result, out);
+		}
 	}
 	if (!e->last || e->seq == 0)
 		return;
@@ -283,9 +283,17 @@ neobft_execute_fetch(struct neobft *r, const struct vote *target, struct outbox 
 	r->figures.transfers++;
 }
 
-/* The state has moved to this slot. */
+/* A snapshot counts as stable without being final, so only a later checkpoint will do. */
+void
+neobft_execute_results_date(struct neobft *r, uint64_t seq, bool own)
+{
+	for (uint32_t i = 0; i < r->me.config.slots_count; i++)
+		r->final_at[i] = own ? min_u64(r->final_at[i], seq + 1) : seq + 1;
+}
+
+/* The state has moved to this slot. `own`: by a rollback. */
 static void
-move_end(struct neobft *r, uint64_t seq)
+move_end(struct neobft *r, uint64_t seq, bool own)
 {
 	r->retrace = 0;
 	r->moving = false;
@@ -296,15 +304,14 @@ move_end(struct neobft *r, uint64_t seq)
 	r->executed = seq;
 	r->delivered = seq;
 	recent_cut(r, seq);
-	/* The slots of these retries may hold other requests from now on. */
-	memset(r->retries, 0, r->me.config.slots_count * sizeof(*r->retries));
+	neobft_execute_results_date(r, seq, own);
 }
 
 void
 neobft_execute_install(struct neobft *r, const struct vote *fetched, struct outbox *out)
 {
 	bool ahead = fetched->seq > r->delivered;
-	move_end(r, fetched->seq);
+	move_end(r, fetched->seq, false);
 	neobft_self(r)->fetched_rank = fetched->rank;
 	neobft_self(r)->fetching_ns = r->me.now_ns;
 	r->stranded = false;
@@ -329,8 +336,8 @@ neobft_execute_on_state(struct neobft *r, const struct moved *moved, struct outb
 	} else if (here && fetched.rank == r->start.rank) {
 		neobft_execute_install(r, &fetched, out);
 	} else {
-		move_end(r, moved->seq);
 		r->stranded = fetched.seq != 0 || !moved->done || moved->seq != r->anchor;
+		move_end(r, moved->seq, !r->stranded);
 		r->behind |= r->stranded;
 	}
 	if (!r->active)

@@ -220,6 +220,7 @@ on_snapshot(struct neobft *r, const struct moved *moved)
 	r->anchor = moved->seq;
 	r->top = moved->seq;
 	r->floor = moved->seq;
+	neobft_execute_results_date(r, moved->seq, false);
 	r->settled = (struct vote){.seq = moved->seq};
 	if (moved->state_digest32 != NULL)
 		memcpy(r->settled.state32, moved->state_digest32, 32);

@@ -30,7 +30,7 @@ layout(struct neobft *r, const struct protocol_config *config)
 	ARENA_ARRAY(&a, r->entries, neobft_slots_count(config));
 	ARENA_ARRAY(&a, r->whole, config->slots_count);
 	ARENA_ARRAY(&a, r->waiters, config->slots_count);
-	ARENA_ARRAY(&a, r->retries, config->slots_count);
+	ARENA_ARRAY(&a, r->final_at, config->slots_count);
 	ARENA_BYTES(&a, r->messages, neobft_slots_count(config) * neobft_log_message_size(config));
 	ARENA_BYTES(&a, r->bundles, (size_t)NEOBFT_BUNDLES_MAX * NEOBFT_BUNDLE_SIZE);
 	return a.size;

@@ -152,12 +152,6 @@ struct entry {
 	uint64_t seq;
 };
 
-/* A client's request that was ordered again after it had been executed. */
-struct retry {
-	uint64_t timestamp;
-	uint64_t seq; /* the state after this slot has its result; 0: none */
-};
-
 struct neobft_figures {
 	uint64_t view_changes; /* begun */
 	uint64_t new_views;    /* entered */
@@ -296,7 +290,7 @@ struct neobft {
 	size_t message_size;
 	struct waiter *waiters; /* of each client slot */
 	struct overdue overdue;
-	struct retry *retries; /* of each client slot, since the state last moved */
+	uint64_t *final_at; /* of each client slot: its last result is final once this is stable */
 };
 
 static inline uint64_t
@@ -432,6 +426,8 @@ void neobft_execute_on_executed(struct neobft *r, const struct executed *e, stru
 void neobft_execute_on_state(struct neobft *r, const struct moved *moved, struct outbox *out);
 /* Goes on from a state that was fetched, and is of this log. */
 void neobft_execute_install(struct neobft *r, const struct vote *fetched, struct outbox *out);
+/* The state is now that at `seq`. `own`: this replica's execution once led to it. */
+void neobft_execute_results_date(struct neobft *r, uint64_t seq, bool own);
 /* Must neobft_execute_undo() release old checkpoints before another beginning is built? */
 bool neobft_execute_is_crowded(const struct neobft *r);
 /* Back to the anchor. */

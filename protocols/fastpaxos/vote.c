@@ -94,7 +94,10 @@ static void
 follower_vote(struct vr *r, const struct message *m, uint64_t seq, struct outbox *out)
 {
 	struct fastpaxos *f = fastpaxos_of(r);
-	if (seq > r->log.last && !fastpaxos_fits(r, seq)) {
+	/* Votes would take the room in a slow journal from the entries that it has yet to accept.
+	 */
+	bool lags = f->specpaxos.target > r->exact && disk_lag_is_long(&r->vitals.lag, &r->me);
+	if (seq > r->log.last && (lags || !fastpaxos_fits(r, seq))) {
 		f->realigns = true;
 		f->missed = max_u64(f->missed, seq);
 		return;

@@ -5,6 +5,7 @@
 enum { ASK_TICKS = 4, MISTAKES_MAX = 8, PREMATURE_MAX = 127 };
 /* For so many of its writes a last resort may be silent, go without a commit, and lead. */
 enum { SILENT_WRITES = 2, VIEW_WRITES = 16, TURN_WRITES = 64 };
+enum { START_TRIPS = 4 };	  /* round trips until a transfer brings its first blocks */
 enum { WRITE_TIMEOUTS_MAX = 15 }; /* the slowest disk that durability.md promises to work with */
 
 /* ---- who is alive ------------------------------------------------------------------- */
@@ -131,9 +132,8 @@ usual_alive_ns(const struct vr *r)
 	uint64_t mute_ns = vr_leads(r) ? 0 : vitals_mute_ns(&r->vitals, vr_primary(r));
 	if (!vr_leads(r))
 		at_ns = alive_ns(r, r->vitals.peers[vr_primary(r)].fit_ns) + mute_ns;
-	/* A follower that has long had no stamped request goes by the leader's word for it. */
-	bool defers =
-	    lacks_stamps(r) && !vr_leads(r) && r->backoff.doublings == BACKOFF_DOUBLINGS_MAX;
+	/* The sequencer that works may reach only the leader. So in the end its word counts. */
+	bool defers = !vr_leads(r) && r->backoff.doublings == BACKOFF_DOUBLINGS_MAX;
 	if (r->hooks.sequencer_ns == NULL || !r->active || defers)
 		return at_ns;
 	uint64_t heard_ns = r->hooks.sequencer_ns(r);
@@ -179,8 +179,13 @@ is_fit(const struct vr *r)
 	/* The engine also reports the start of a transfer as an advance, with the next tick. */
 	bool blocks_arrive = r->apply.transferred_ns > r->transfer_ns + 2 * r->tick_ns &&
 			     vitals_alive_ns(&r->vitals, r->apply.transferred_ns) > r->me.now_ns;
+	/* Only its own turn makes the state stand still, so its first blocks come no sooner. */
+	uint64_t start_ns =
+	    r->me.config.view_timeout_ns + START_TRIPS * vitals_latency_ns(&r->vitals);
+	bool starts = apply_is_outpaced(&r->apply) &&
+		      (!vr_leads(r) || r->me.now_ns - r->change_ns < start_ns);
 	/* Whoever else leads may outrun a last resort again before its next turn. */
-	bool catches_up = is_last_resort(r) && vr_leads(r) && blocks_arrive;
+	bool catches_up = is_last_resort(r) && (blocks_arrive || starts);
 	return !r->lost && (!r->apply.moving || catches_up) && !sequencer_is_lost(r) &&
 	       (r->backoff.doublings == 0 || reached >= r->me.quorum);
 }

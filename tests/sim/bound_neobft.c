@@ -105,6 +105,27 @@ bound_neobft(struct oracle *o, uint16_t node, const struct message *m)
 		    node, h->view, h->seq);
 }
 
+/* A final result stays so through rollbacks, or a liar that forces them could starve its client. */
+void
+sealed_neobft(struct sim_node *node, const struct send *send)
+{
+	const struct message_header *h = send->header;
+	sealed_byzantine(node, send);
+	if (node->replica == NULL || send->to != 0 ||
+	    (h->type != MESSAGE_REPLY && h->type != BFT_REPLY_DIGEST))
+		return;
+	const struct neobft *r = node_machine(node, 0);
+	if (r->moving || r->stranded)
+		return;
+	uint64_t key = about(h->instance, ABOUT_DECIDED, node->index, r->nonce);
+	uint64_t reply = 2 * h->seq + ((h->view & BFT_REPLY_TENTATIVE) == 0);
+	uint64_t best =
+	    promise_raise(&node->sim->oracle, with_seq(key, r->figures.transfers), reply);
+	if (best != reply && best / 2 == h->seq)
+		sim_fail(node->sim, "finality: replica %u calls a final result tentative again",
+		    node->index);
+}
+
 /* Transferable authentication: all that are bound to a request hold the same MACs for it. */
 static void
 macs_judge(struct sim_node *node, const struct neobft *r)

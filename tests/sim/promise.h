@@ -188,6 +188,7 @@ void state_minbft(struct sim_node *node, uint16_t instance, bool opened);
 /* Some replica has the state with which the latest view begins. */
 void follow_neobft(struct sim_node *node);
 void state_neobft(struct sim_node *node, uint16_t instance, bool opened);
+void sealed_neobft(struct sim_node *node, const struct send *send);
 void bound_neobft(struct oracle *o, uint16_t node, const struct message *m);
 
 /* Votes of one view make a checkpoint stable. */

@@ -92,6 +92,21 @@ sequencers_race(struct drawer *d)
 	uint64_t amount = (1 + below(d, most)) * d->timeout_ns / 2;
 	search_earlier_faults_end(d);
 	step_now(d, STEPS_COUNT);
+	/* Or it serves all clients but one, and the sound ones reach a single, distant replica. */
+	if (set_count(d->clients) > 1 && chance(d, 30)) {
+		replica_set leader = one_of(d, d->replicas);
+		add(d, (struct fault){.kind = FAULT_BLACK_HOLE,
+			   .type = MESSAGE_REQUEST,
+			   .from = degraded,
+			   .to = d->replicas,
+			   .amount = set_lower(one_of(d, d->clients))});
+		link_add(d, FAULT_PARTITION, sound, d->replicas & ~leader, 0);
+		amount = PICK(&d->random, 2, 5, 7, 10) * d->timeout_ns;
+		link_add(d, FAULT_SLOW, d->replicas, d->replicas, amount);
+		link_add(d, FAULT_SLOW, d->replicas, d->clients, d->timeout_ns);
+		add(d, (struct fault){.kind = FAULT_FULL_LOAD, .from = leader, .amount = 2});
+		return;
+	}
 	uint64_t size = sizeof(struct message_header) + below(d, 65);
 	uint64_t ways = 1 + below(d, 3);
 	if ((ways & 1) != 0)
@@ -313,8 +328,15 @@ desertion_add(struct drawer *d, replica_set laggard)
 		if (f.to != 0)
 			lasting_add(d, f);
 		f.kind = FAULT_LATE;
-		f.amount = PICK(&d->random, 10, 30) * d->timeout_ns;
+		f.amount = PICK(&d->random, 10, 30, 65, 67, 70) * d->timeout_ns;
 	}
+	/* As leaders they may also misstate where the log ends, so that others roll back. */
+	if (d->model->own_lies && chance(d, 30))
+		lasting_add(d, (struct fault){.kind = FAULT_SEQ,
+				   .type = d->model->leader_type,
+				   .from = d->liars,
+				   .to = d->replicas,
+				   .amount = FAULT_PERSISTENT + below(d, FAULT_PERSISTENT)});
 	f.to = d->replicas;
 	/* Or only one replica gets them, and so believes that nobody is needed. */
 	if (f.kind == FAULT_LATE && chance(d, 40))
@@ -671,10 +693,50 @@ restart_loop_add(struct drawer *d)
 		    d, FAULT_SLOW, d->replicas & ~looping, d->replicas & ~looping, slowness_ns);
 	if (chance(d, 40))
 		link_add(d, FAULT_SLOW_DISK, looping, 0, span(d, d->timeout_ns));
+	/* Correct replicas may have restarted too, but only once. */
+	if (chance(d, 50))
+		add(d, (struct fault){.kind = FAULT_POWER,
+			   .from = some_of(d, d->replicas & ~looping),
+			   .end_ns = d->model->delay_ns});
 	for (; looping != 0; looping &= looping - 1)
 		link_add(d, FAULT_RESTART_LOOP, looping & -looping, 0,
 		    d->timeout_ns + span(d, 12 * slowness_ns));
 	add(d, (struct fault){.kind = FAULT_FULL_LOAD, .amount = 2});
+}
+
+/* A replica with the longest log restarts. Another one's messages of some type are lost. */
+static void
+half_voter_add(struct drawer *d)
+{
+	replica_set leader = one_of(d, d->replicas);
+	replica_set faulty = one_of(d, d->replicas & ~leader);
+	replica_set dead = several_of(d, d->replicas & ~leader & ~faulty, d->model->faults - 1);
+	struct fault loss = {.kind = FAULT_UNHEARD, .from = faulty, .to = d->replicas};
+	replica_set types = set_below(d->model->type_last + 1U - MESSAGE_PROTOCOL);
+	types = d->model->leaving != 0 && chance(d, 70) ? d->model->leaving : types;
+	loss.type = (uint8_t)(MESSAGE_PROTOCOL + set_first(one_of(d, types)));
+	search_earlier_faults_end(d);
+	wait_for(d, CUE_RECOVERED);
+	step_now(d, 1);
+	link_add(d, FAULT_LEADER, leader, leader, 0);
+	step_now(d, 3);
+	link_add(d, FAULT_PARTITION, faulty, d->replicas & ~faulty, 0);
+	add(d, (struct fault){.kind = FAULT_FULL_LOAD, .amount = 1});
+	step_now(d, 2);
+	link_add(d, FAULT_ONE_WAY, leader, d->replicas & ~leader, 0);
+	add(d, (struct fault){.kind = FAULT_LOAD, .amount = d->sim->options.clients});
+	step_now(d, 1);
+	d->step.lag_ns = d->timeout_ns / 2;
+	add(d, (struct fault){.kind = FAULT_POWER, .from = leader, .end_ns = 1});
+	step_now(d, STEPS_COUNT);
+	if (dead != 0)
+		lasting_add(d, (struct fault){.kind = FAULT_CRASH, .from = dead});
+	lasting_add(d, loss);
+	if (chance(d, 70))
+		lasting_add(
+		    d, (struct fault){.kind = FAULT_PARTITION, .from = faulty, .to = leader});
+	add(d, (struct fault){.kind = FAULT_FULL_LOAD, .amount = 2});
+	lasting_add(d, (struct fault){.kind = FAULT_CRASH, .from = faulty});
 }
 
 static void
@@ -768,6 +830,9 @@ search_fairness_ending(struct drawer *d, bool liars_go_on)
 	else if (d->liars == 0 && d->model->durable && d->sim->options.clients <= FEW_CLIENTS &&
 		 chance(d, 7))
 		restart_loop_add(d);
+	else if (!d->model->byzantine && d->model->durable && d->model->faults > 0 &&
+		 d->sim->options.clients <= FEW_CLIENTS && chance(d, 5))
+		half_voter_add(d);
 	else if (d->liars == 0 && d->model->faults > 1 && chance(d, 15))
 		rivals_degrade(d);
 	else if (d->liars == 0 && chance(d, d->model->faults > 1 ? 20 : 3))

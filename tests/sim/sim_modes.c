@@ -43,8 +43,7 @@ static const struct sim_hooks hooks[] = {
     {"nopaxos", NULL, bound_sequenced, NULL, state_numbered, NULL, NULL, sealed_numbered},
     {"specpaxos", NULL, bound_speculative, NULL, state_speculative, NULL, NULL, NULL},
     {"fastpaxos", NULL, bound_fastpaxos, NULL, state_fastpaxos, NULL, NULL, NULL},
-    {"neobft", NULL, bound_neobft, &neobft_lies, state_neobft, follow_neobft, NULL,
-	sealed_byzantine},
+    {"neobft", NULL, bound_neobft, &neobft_lies, state_neobft, follow_neobft, NULL, sealed_neobft},
     {"minbft-simulated", NULL, NULL, &minbft_lies, state_minbft, NULL, NULL, sealed_byzantine},
     {0},
 };

@@ -10,6 +10,7 @@ enum {
 	LATE_PART = 4,		   /* of the timeout: pre-votes that take longer are late */
 	PRE_VOTE_TIMEOUTS = 16,	   /* the longest that a pre-vote counts */
 	DEPOSED_TIMEOUTS = 4,	   /* in which a leader that was given up gets no pre-vote */
+	TURN_TIMEOUTS = 4,	   /* of a failed term, until any replica gets pre-votes */
 	CALM_TIMEOUTS = 64,	   /* of service under one leader, which clear the suspects */
 	RELAY_TIMEOUTS = 3,	   /* in which a lost relay is repeated, also through others */
 };
@@ -30,6 +31,12 @@ become_follower(struct raft *r)
 		requests_requeue(&r->requests);
 	}
 	r->role = RAFT_FOLLOWER;
+}
+
+static bool
+terms_keep_failing(const struct raft *r)
+{
+	return r->backoff.doublings == BACKOFF_DOUBLINGS_MAX;
 }
 
 /* The leaders that were given up since one last served for long. */
@@ -64,6 +71,14 @@ slowest_voter_ns(const struct raft *r)
 	return suspects(r) != 0 ? vitals_others_ns(&r->vitals, suspects(r), VITALS_VOTERS) : 0;
 }
 
+/* Also while there are no suspects. One that was given up long ago may be needed, too. */
+static uint64_t
+needed_voter_ns(const struct raft *r)
+{
+	replica_set recent = raft_deposed(r, CALM_TIMEOUTS * r->me.config.view_timeout_ns);
+	return vitals_others_ns(&r->vitals, suspects(r) & recent, VITALS_VOTERS);
+}
+
 /*
  * Suspects get no pre-vote until all others could have had an election. But the slowest of those
  * may be the faulty one, so that wait grows only with the time for which there have been suspects.
@@ -96,6 +111,7 @@ term_begin(struct raft *r, uint64_t term)
 		r->dismissed = true;
 	}
 	r->me.view = term;
+	r->term_ns = r->me.now_ns;
 	r->voted_for = RAFT_NOBODY;
 	r->leader = RAFT_NOBODY;
 	r->following = (struct raft_following){0};
@@ -206,25 +222,13 @@ raft_on_election_timeout(struct raft *r, struct outbox *out)
 		raft_become_leader(r, out);
 }
 
-/*
- * It has restarted from its journal, has heard no leader since, and its timeout may still be
- * shorter than the others'. While terms keep failing, only faulty replicas remain newcomers.
- */
-static bool
-is_newcomer(const struct raft *r)
-{
-	return r->replayed && r->counts.leaders == 0 &&
-	       r->backoff.doublings < BACKOFF_DOUBLINGS_MAX;
-}
-
 static void
 votes_request(const struct raft *r, struct outbox *out)
 {
 	const struct draft request = {
 	    .type = r->role == RAFT_CANDIDATE ? RAFT_REQUEST_VOTE : RAFT_PRE_VOTE,
 	    .seq = r->log.last,
-	    .digest32 =
-		&(struct raft_ballot){.last_term = r->log.last_term, .newcomer = is_newcomer(r)},
+	    .digest32 = &(struct raft_ballot){.last_term = r->log.last_term},
 	};
 	raft_send(r, member_others(&r->me), request, out);
 }
@@ -335,11 +339,10 @@ raft_election_tick(struct raft *r, struct outbox *out)
 	/* No latency is known while this replica's probes wait for its own disk. */
 	uint64_t latency_ns = max_u64(vitals_latency_ns(&r->vitals), r->vitals.disk_ns);
 	/*
-	 * A deposed leader may answer probes quickly, and win each election before the others can.
-	 * But it may have recovered, so waiting for them is the last resort.
+	 * A faulty replica may answer probes quickly, and yet neither vote nor lead. But so may the
+	 * slowest one be faulty, so waiting for that is the last resort.
 	 */
-	bool last_resort = r->backoff.doublings == BACKOFF_DOUBLINGS_MAX;
-	uint64_t voters_ns = last_resort ? slowest_voter_ns(r) : 0;
+	uint64_t voters_ns = terms_keep_failing(r) ? needed_voter_ns(r) : 0;
 	uint64_t most_ns =
 	    r->me.config.view_timeout_ns + LATENCIES_PER_TIMEOUT * max_u64(latency_ns, voters_ns);
 	r->timeout_ns = min_u64(backoff_timeout_ns(&r->backoff, &r->me), most_ns);
@@ -474,17 +477,16 @@ grant(const struct raft *r, const struct message_header *request, uint8_t type, 
 }
 
 /*
- * A restart undoes the doubled timeout, so a replica that keeps crashing could begin every election
- * and finish none. It gets a pre-vote only from one that has had time to win without it.
+ * A faulty replica with a short timeout could begin every term and finish none. So while terms keep
+ * failing, each lasts a timeout, and the replicas take turns at a head start for the next one.
  */
 static bool
-has_had_its_turn(const struct raft *r, uint32_t newcomer)
+is_early(const struct raft *r, const struct message_header *request)
 {
-	uint64_t others_ns = vitals_others_ns(&r->vitals, replica_bit(newcomer), VITALS_VOTERS);
-	uint64_t turn_ns = min_u64(backoff_timeout_ns(&r->backoff, &r->me),
-	    r->me.config.view_timeout_ns + LATENCIES_PER_TIMEOUT * others_ns);
-	return r->role == RAFT_PRE_CANDIDATE &&
-	       r->me.now_ns - r->campaign_ns >= max_u64(r->timeout_ns, turn_ns);
+	bool favoured = request->view % r->me.config.replicas_count == request->sender;
+	uint64_t wait_ns = (favoured ? 1 : TURN_TIMEOUTS) * r->timeout_ns;
+	uint64_t age_ns = request->view > r->me.view ? 0 : r->me.now_ns - r->term_ns;
+	return terms_keep_failing(r) && age_ns < wait_ns;
 }
 
 /* A pre-vote changes no term or vote. It is refused while a leader is heard. */
@@ -505,8 +507,7 @@ raft_on_pre_vote(struct raft *r, const struct message_header *h, struct outbox *
 	const struct raft_ballot *ballot = (const void *)h->digest;
 	bool was_fit = r->following.unheard && ballot->last_term == r->log.last_term &&
 		       h->seq >= r->following.trusted_last;
-	bool early = ballot->newcomer != 0 && !is_newcomer(r) && !has_had_its_turn(r, h->sender);
-	if (h->view >= r->me.view && !led && !deposed && !early && !r->recovering &&
+	if (h->view >= r->me.view && !led && !deposed && !is_early(r, h) && !r->recovering &&
 	    (may_lead(r, h) || was_fit))
 		grant(r, h, RAFT_PRE_VOTE_REPLY, out);
 }

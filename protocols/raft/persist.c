@@ -48,7 +48,6 @@ raft_replay(struct raft *r, const struct message *m, struct outbox *out)
 {
 	bool log_is_whole = log_journal_replay(&r->journal, m);
 	struct vote_record vote;
-	r->replayed = true;
 	r->role = RAFT_FOLLOWER;
 	r->leader = RAFT_NOBODY;
 	if (m->header->type == RAFT_TERM_AND_VOTE && m->body_size == sizeof(vote)) {

@@ -71,8 +71,7 @@ struct raft_snapshot {
 
 struct raft_ballot {
 	uint64_t last_term; /* of the candidate's log */
-	uint64_t newcomer;  /* it has heard no leader since its restart */
-	uint64_t zero[2];
+	uint64_t zero[3];
 };
 
 struct raft_recovery {

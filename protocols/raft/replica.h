@@ -94,6 +94,7 @@ struct raft {
 	replica_set
 	    supporters; /* mask of pre-voters; at a leader, of those heard since `heard_ns` */
 	struct backoff backoff;
+	uint64_t term_ns;	/* when this replica entered its term */
 	replica_set deposed;	/* the last leaders that this replica has given up, up to f, ... */
 	uint64_t deposed_ns;	/* ... and when the latest was; 0: none */
 	uint64_t deposed_index; /* the commit index then */
@@ -106,7 +107,6 @@ struct raft {
 	uint64_t tick_ns; /* when the next one is due; 0: the journal is being replayed */
 
 	bool recovering;	 /* it has lost its memory: no votes, no acknowledgements */
-	bool replayed;		 /* this life began with a journal */
 	bool recovery_unsynced;	 /* the end of a recovery is not on disk yet */
 	bool recovery_untold;	 /* the end of a recovery has yet to be reported */
 	uint64_t recovery_index; /* recovery ends when this is committed here; 0: not known yet */

@@ -466,6 +466,8 @@ void neobft_view_on_stable(struct neobft *r);
 bool neobft_view_is_doubted(const struct neobft *r);
 /* Has it executed all that a live sequencer has numbered? */
 bool neobft_is_current(const struct neobft *r);
+/* The other replicas that fetch the view's starting state, or did just now. */
+replica_set neobft_laggards(const struct neobft *r);
 void neobft_view_tick(struct neobft *r, struct outbox *out);
 
 /* ---- begin.c -------------------------------------------------------------------------- */

@@ -257,7 +257,11 @@ neobft_sync_settle(struct neobft *r, struct outbox *out)
 	}
 	if (proven->seq > r->start.seq) {
 		backoff_ease(r);
-		r->laggard_doublings = 0;
+		/* While a laggard is left, a liar may have timed this checkpoint to serve nobody.
+		 */
+		if (r->laggard_doublings > 0 &&
+		    (r->backoff.doublings == 0 || neobft_laggards(r) == 0))
+			r->laggard_doublings = 0;
 	}
 	neobft_view_on_stable(r);
 	r->stable = proven->seq;

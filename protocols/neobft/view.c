@@ -73,13 +73,10 @@ catches_up(const struct neobft *r, uint32_t replica)
 		   timer_doubled(neobft_timeout_ns(r), r->laggard_doublings);
 }
 
-/* While a view change or a checkpoint waits: those that fetch a starting state, or did just now. */
-static replica_set
-laggards_find(const struct neobft *r)
+replica_set
+neobft_laggards(const struct neobft *r)
 {
 	replica_set laggards = 0;
-	if (r->backoff.doublings < BACKOFF_DOUBLINGS_MAX || (r->active && !checkpoint_waits(r)))
-		return 0;
 	for (replica_set left = member_others(&r->me); left != 0; left &= left - 1) {
 		const struct peer *p = &r->peers[set_first(left)];
 		uint64_t heard_ns = min_u64(p->fetching_ns + gaps_ns(&p->gaps), r->me.now_ns);
@@ -89,6 +86,15 @@ laggards_find(const struct neobft *r)
 			laggards |= left & -left;
 	}
 	return laggards;
+}
+
+/* They count at the longest timeout, while a view change or a checkpoint waits. */
+static replica_set
+laggards_find(const struct neobft *r)
+{
+	if (r->backoff.doublings < BACKOFF_DOUBLINGS_MAX || (r->active && !checkpoint_waits(r)))
+		return 0;
+	return neobft_laggards(r);
 }
 
 /*
@@ -680,7 +686,8 @@ neobft_is_current(const struct neobft *r)
 bool
 neobft_view_is_doubted(const struct neobft *r)
 {
-	bool prolonged = r->laggard_doublings > 0 && neobft_is_current(r);
+	bool prolonged =
+	    r->laggard_doublings > 0 && neobft_is_current(r) && neobft_laggards(r) == 0;
 	bool challenged =
 	    is_challenged(r) && r->me.now_ns - r->trusted_ns > r->me.config.view_timeout_ns;
 	return (prolonged || challenged) && r->voted <= r->stable && r->fetching.seq == 0;

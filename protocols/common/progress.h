@@ -99,7 +99,7 @@ bool progress_ask(struct progress_gap *gap, const struct log *log, uint64_t seq)
 
 /* For owners with retries of their own. Call the first whenever entries may have arrived. */
 void progress_note(struct progress_gap *gap, const struct member *me, uint64_t seq);
-/* The last entry to ask for now. */
+/* The last entry of the next range. */
 uint64_t progress_window_open(struct progress_gap *gap, const struct member *me, uint64_t seq);
 
 #endif

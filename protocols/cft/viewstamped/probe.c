@@ -5,7 +5,6 @@
 enum { ASK_TICKS = 4, MISTAKES_MAX = 8, PREMATURE_MAX = 127 };
 /* For so many of its writes a last resort may be silent, go without a commit, and lead. */
 enum { SILENT_WRITES = 2, VIEW_WRITES = 16, TURN_WRITES = 64 };
-enum { START_TRIPS = 4 };	  /* round trips until a transfer brings its first blocks */
 enum { WRITE_TIMEOUTS_MAX = 15 }; /* the slowest disk that durability.md promises to work with */
 
 /* ---- who is alive ------------------------------------------------------------------- */
@@ -90,6 +89,16 @@ leader_gives_up(const struct vr *r)
 	return r->peers[vr_primary(r)].wanted > r->me.view;
 }
 
+/*
+ * Has a request lately waited in vain in a long view that served others? Then the leader
+ * that it needs may be one that calls itself unfit in every turn, since the others leave it behind.
+ */
+static bool
+client_starves(const struct vr *r)
+{
+	return r->starved_until > r->me.view;
+}
+
 static uint64_t
 slow_leader_ns(const struct vr *r)
 {
@@ -97,6 +106,8 @@ slow_leader_ns(const struct vr *r)
 	uint64_t write_ns = min_u64(leader->disk_ns, r->me.config.view_timeout_ns);
 	if (!is_last_resort(r) || vr_leads(r) || leader_gives_up(r))
 		return 0;
+	if (client_starves(r))
+		return leader->answered_ns + backoff_timeout_ns(&r->backoff, &r->me);
 	return max_u64(leader->fit_ns + LENIENCY_TIMEOUTS * write_ns, long_write_ns(r, leader));
 }
 
@@ -179,13 +190,8 @@ is_fit(const struct vr *r)
 	/* The engine also reports the start of a transfer as an advance, with the next tick. */
 	bool blocks_arrive = r->apply.transferred_ns > r->transfer_ns + 2 * r->tick_ns &&
 			     vitals_alive_ns(&r->vitals, r->apply.transferred_ns) > r->me.now_ns;
-	/* Only its own turn makes the state stand still, so its first blocks come no sooner. */
-	uint64_t start_ns =
-	    r->me.config.view_timeout_ns + START_TRIPS * vitals_latency_ns(&r->vitals);
-	bool starts = apply_is_outpaced(&r->apply) &&
-		      (!vr_leads(r) || r->me.now_ns - r->change_ns < start_ns);
 	/* Whoever else leads may outrun a last resort again before its next turn. */
-	bool catches_up = is_last_resort(r) && (blocks_arrive || starts);
+	bool catches_up = is_last_resort(r) && vr_leads(r) && blocks_arrive;
 	return !r->lost && (!r->apply.moving || catches_up) && !sequencer_is_lost(r) &&
 	       (r->backoff.doublings == 0 || reached >= r->me.quorum);
 }

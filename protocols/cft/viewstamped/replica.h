@@ -163,9 +163,10 @@ struct vr {
 		replica_set voters; /* hooks.choose may set it: what follows `start` is theirs */
 		uint64_t floor; /* hooks.keep may set it: what is missing below comes as a state */
 	} take;
-	replica_set suspects; /* since the last commit, their entries have not arrived in time */
-	bool failed_leading;  /* it has left its own view, and the timeout has not eased since */
-	bool sessionless;     /* no sequencer answered in the last view that it led */
+	replica_set suspects;	/* since the last commit, their entries have not arrived in time */
+	uint64_t starved_until; /* a view: see client_starves() in probe.c */
+	bool failed_leading;	/* it has left its own view, and the timeout has not eased since */
+	bool sessionless;	/* no sequencer answered in the last view that it led */
 
 	/* Timers. */
 	uint64_t progress_ns; /* when the lowest uncommitted slot became that */

@@ -244,6 +244,16 @@ suspects_add(struct vr *r)
 		r->suspects = overdue;
 }
 
+/* Slots keep committing, but a request has waited for most of the longest timeout. */
+static bool
+view_has_starved(const struct vr *r)
+{
+	uint64_t half_ns = backoff_timeout_ns(&r->backoff, &r->me) / 2;
+	return r->active && r->backoff.doublings == BACKOFF_DOUBLINGS_MAX &&
+	       r->requests.pool.count > 0 && r->me.now_ns - r->requests.head_ns > half_ns &&
+	       r->log.committed > r->started && r->me.now_ns - r->progress_ns < half_ns;
+}
+
 /* "When replica i receives startviewchange messages for its view-number from f other
    replicas, it sends a doviewchange message to the node that will be the primary" (4.2, 2) */
 void
@@ -258,6 +268,8 @@ vr_view_leave(struct vr *r, uint64_t view, struct outbox *out)
 	if (r->active && r->change_ns != 0 && r->me.now_ns - r->change_ns < calm_ns)
 		r->calm_ns = r->me.now_ns + calm_ns;
 	suspects_add(r);
+	if (view_has_starved(r))
+		r->starved_until = r->me.view + r->me.config.replicas_count;
 	r->failed_leading |= vr_leads(r);
 	r->vitals.fit &= !vr_leads(r);
 	view_set(r, view, out);

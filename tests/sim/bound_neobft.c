@@ -258,6 +258,7 @@ static void
 patience_judge(struct sim_node *node, const struct neobft *r)
 {
 	bool works = neobft_is_current(r) && r->voted <= r->stable;
+	works &= r->laggard_doublings > 0 && neobft_laggards(r) == 0;
 	novelty_gauge("doublings for a laggard", r->laggard_doublings, 0);
 	obligation_judge(node, &(struct obligation){.lapse = "still allows for a laggard in view",
 				   .open = works && r->laggard_doublings > 0,

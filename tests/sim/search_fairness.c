@@ -692,7 +692,8 @@ restart_loop_add(struct drawer *d)
 		link_add(
 		    d, FAULT_SLOW, d->replicas & ~looping, d->replicas & ~looping, slowness_ns);
 	if (chance(d, 40))
-		link_add(d, FAULT_SLOW_DISK, looping, 0, span(d, d->timeout_ns));
+		link_add(d, FAULT_SLOW_DISK, looping, 0,
+		    chance(d, 50) ? span(d, d->timeout_ns) : 4 * d->timeout_ns);
 	/* Correct replicas may have restarted too, but only once. */
 	if (chance(d, 50))
 		add(d, (struct fault){.kind = FAULT_POWER,
@@ -704,39 +705,30 @@ restart_loop_add(struct drawer *d)
 	add(d, (struct fault){.kind = FAULT_FULL_LOAD, .amount = 2});
 }
 
-/* A replica with the longest log restarts. Another one's messages of some type are lost. */
+/* Up to f near replicas lose messages of a few types, and the healthy ones are far apart. */
 static void
-half_voter_add(struct drawer *d)
+types_lose(struct drawer *d)
 {
-	replica_set leader = one_of(d, d->replicas);
-	replica_set faulty = one_of(d, d->replicas & ~leader);
-	replica_set dead = several_of(d, d->replicas & ~leader & ~faulty, d->model->faults - 1);
-	struct fault loss = {.kind = FAULT_UNHEARD, .from = faulty, .to = d->replicas};
+	replica_set faulty = several_of(d, d->replicas, d->model->faults);
+	replica_set healthy = d->replicas & ~faulty;
 	replica_set types = set_below(d->model->type_last + 1U - MESSAGE_PROTOCOL);
-	types = d->model->leaving != 0 && chance(d, 70) ? d->model->leaving : types;
-	loss.type = (uint8_t)(MESSAGE_PROTOCOL + set_first(one_of(d, types)));
+	uint32_t duties = sim_type_mask(d->model->leader_type) | d->model->leaving |
+			  sim_type_mask(type_named(d, "HEARTBEAT"));
 	search_earlier_faults_end(d);
-	wait_for(d, CUE_RECOVERED);
-	step_now(d, 1);
-	link_add(d, FAULT_LEADER, leader, leader, 0);
-	step_now(d, 3);
-	link_add(d, FAULT_PARTITION, faulty, d->replicas & ~faulty, 0);
-	add(d, (struct fault){.kind = FAULT_FULL_LOAD, .amount = 1});
-	step_now(d, 2);
-	link_add(d, FAULT_ONE_WAY, leader, d->replicas & ~leader, 0);
-	add(d, (struct fault){.kind = FAULT_LOAD, .amount = d->sim->options.clients});
-	step_now(d, 1);
-	d->step.lag_ns = d->timeout_ns / 2;
-	add(d, (struct fault){.kind = FAULT_POWER, .from = leader, .end_ns = 1});
 	step_now(d, STEPS_COUNT);
-	if (dead != 0)
-		lasting_add(d, (struct fault){.kind = FAULT_CRASH, .from = dead});
-	lasting_add(d, loss);
-	if (chance(d, 70))
-		lasting_add(
-		    d, (struct fault){.kind = FAULT_PARTITION, .from = faulty, .to = leader});
+	link_add(d, FAULT_SLOW, healthy, healthy, PICK(&d->random, 1, 2, 2, 6) * d->timeout_ns);
+	for (replica_set left = faulty; left != 0; left &= left - 1) {
+		replica_set lost = several_of(d, types, 1) | some_of(d, duties & types);
+		for (; lost != 0; lost &= lost - 1) {
+			struct fault f = {
+			    .kind = FAULT_UNHEARD, .from = left & -left, .to = healthy};
+			f.type = (uint8_t)(MESSAGE_PROTOCOL + set_first(lost));
+			lasting_add(d, f);
+		}
+	}
 	add(d, (struct fault){.kind = FAULT_FULL_LOAD, .amount = 2});
-	lasting_add(d, (struct fault){.kind = FAULT_CRASH, .from = faulty});
+	for (; faulty != 0; faulty &= faulty - 1)
+		lasting_add(d, (struct fault){.kind = FAULT_CRASH, .from = faulty & -faulty});
 }
 
 static void
@@ -830,9 +822,8 @@ search_fairness_ending(struct drawer *d, bool liars_go_on)
 	else if (d->liars == 0 && d->model->durable && d->sim->options.clients <= FEW_CLIENTS &&
 		 chance(d, 7))
 		restart_loop_add(d);
-	else if (!d->model->byzantine && d->model->durable && d->model->faults > 0 &&
-		 d->sim->options.clients <= FEW_CLIENTS && chance(d, 5))
-		half_voter_add(d);
+	else if (!d->model->byzantine && d->sim->options.clients <= FEW_CLIENTS && chance(d, 5))
+		types_lose(d);
 	else if (d->liars == 0 && d->model->faults > 1 && chance(d, 15))
 		rivals_degrade(d);
 	else if (d->liars == 0 && chance(d, d->model->faults > 1 ? 20 : 3))

@@ -33,11 +33,12 @@ shards=(
 	"asan_units"
 	"helm"
 	"arm64"
+	"suites_long:regressions"
 )
 # On arm64 there is no store, which most of the other parts need.
 if [[ $(uname -m) == aarch64 ]]; then
 	parts_ci=(suites_ci quickstart)
-	shards=(suites_long:{hosts,rest,simulated} seeds)
+	shards=(suites_long:{hosts,rest,simulated,regressions} seeds)
 fi
 
 tier=quick

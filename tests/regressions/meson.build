@@ -18,7 +18,9 @@ foreach suite : ['chain', 'mysticeti', 'neobft', 'parts', 'pbft', 'scenarios', '
     link_whole: unfixed, link_args: '-Wl,--wrap=CU_add_test', c_args: unit_args, kwargs: sim_build)
 endforeach
 
-foreach name : run_command(regressions, 'names', check: true).stdout().split()
-  test('regression_' + name, regressions, args: ['check', meson.current_build_dir(), name],
-    depends: unfixed_programs, suite: ['sim', 'simulated', 'ci'], timeout: 600, env: untouched)
+foreach tier : ['ci', 'long']
+  foreach name : run_command(regressions, 'names', tier, check: true).stdout().split()
+    test('regression_' + name, regressions, args: ['check', meson.current_build_dir(), name],
+      depends: unfixed_programs, suite: ['sim', 'simulated', tier], timeout: 600, env: untouched)
+  endforeach
 endforeach

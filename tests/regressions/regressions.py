@@ -14,13 +14,14 @@ The fields of a case in cases.toml:
     run, seed    the simulator's options
     faults       its schedule, if the seed is not to draw one; a long one is in schedules/
     suite        instead of these three: unit_SUITE.c has a story with the name of the case
+    long         true: it takes over five CPU seconds, and runs in the tier long
 
 An entry with neither `run` nor `suite` is no test, and serves only in `also`.
 
 A change to a protocol or to the simulator can move a seed away from its fault. Then give SEEDS to
 try that many from `seed` on, or write a story.
 
-    regressions.py names | files | rewrite FILE | check BUILD/tests/regressions CASE [SEEDS]
+    regressions.py names TIER | files | rewrite FILE | check BUILD/tests/regressions CASE [SEEDS]
 """
 import os
 import re
@@ -36,6 +37,11 @@ PRELUDE = """#include <stdlib.h>
 #define UNFIXED(name) (getenv("OSKR_UNFIXED") && strstr(getenv("OSKR_UNFIXED"), " " name " "))
 #line 1
 """
+
+
+def names(tier):
+    print(*(name for name, case in CASES.items()
+            if {"run", "suite"} & {*case} and case.get("long", False) == (tier == "long")))
 
 
 def rewrite(file):
@@ -90,6 +96,6 @@ def check(folder, name, seeds=1):
 
 
 if __name__ == "__main__":
-    {"names": lambda: print(*(name for name, case in CASES.items() if {"run", "suite"} & {*case})),
+    {"names": names,
      "files": lambda: print(*sorted({case["file"] for case in CASES.values()})),
      "rewrite": rewrite, "check": check}[sys.argv[1]](*sys.argv[2:])

@@ -36,7 +36,7 @@ become_follower(struct raft *r)
 static bool
 terms_keep_failing(const struct raft *r)
 {
-	return r->backoff.doublings == BACKOFF_DOUBLINGS_MAX;
+	return r->backoff.doublings == BACKOFF_DOUBLINGS_MAX && r->calm_ns <= r->term_ns;
 }
 
 /* The leaders that were given up since one last served for long. */
@@ -476,6 +476,19 @@ grant(const struct raft *r, const struct message_header *request, uint8_t type, 
 	member_say(&r->me, replica_bit(request->sender), &echo, out);
 }
 
+/* Silent replicas pass their turn on to the next. */
+static bool
+has_turn(const struct raft *r, const struct message_header *request)
+{
+	uint32_t n = r->me.config.replicas_count;
+	for (uint64_t i = request->view % n; i != request->sender; i = (i + 1) % n) {
+		if (i == r->me.config.self ||
+		    vitals_alive_ns(&r->vitals, r->vitals.peers[i].answered_ns) > r->me.now_ns)
+			return false;
+	}
+	return true;
+}
+
 /*
  * A faulty replica with a short timeout could begin every term and finish none. So while terms keep
  * failing, each lasts a timeout, and the replicas take turns at a head start for the next one.
@@ -483,8 +496,7 @@ grant(const struct raft *r, const struct message_header *request, uint8_t type, 
 static bool
 is_early(const struct raft *r, const struct message_header *request)
 {
-	bool favoured = request->view % r->me.config.replicas_count == request->sender;
-	uint64_t wait_ns = (favoured ? 1 : TURN_TIMEOUTS) * r->timeout_ns;
+	uint64_t wait_ns = (has_turn(r, request) ? 1 : TURN_TIMEOUTS) * r->timeout_ns;
 	uint64_t age_ns = request->view > r->me.view ? 0 : r->me.now_ns - r->term_ns;
 	return terms_keep_failing(r) && age_ns < wait_ns;
 }

@@ -497,8 +497,7 @@ static bool
 is_early(const struct raft *r, const struct message_header *request)
 {
 	uint64_t wait_ns = (has_turn(r, request) ? 1 : TURN_TIMEOUTS) * r->timeout_ns;
-	uint64_t age_ns = request->view > r->me.view ? 0 : r->me.now_ns - r->term_ns;
-	return terms_keep_failing(r) && age_ns < wait_ns;
+	return terms_keep_failing(r) && r->me.now_ns - r->term_ns < wait_ns;
 }
 
 /* A pre-vote changes no term or vote. It is refused while a leader is heard. */

@@ -111,13 +111,19 @@ sealed_neobft(struct sim_node *node, const struct send *send)
 {
 	const struct message_header *h = send->header;
 	sealed_byzantine(node, send);
+	if (node->client != NULL && h->type == MESSAGE_REQUEST)
+		(void)promise_raise(
+		    &node->sim->oracle, about(h->sender, ABOUT_DECIDED, 0, 0), h->seq);
 	if (node->replica == NULL || send->to != 0 ||
 	    (h->type != MESSAGE_REPLY && h->type != BFT_REPLY_DIGEST))
+		return;
+	/* Only the client's latest request matters. */
+	if (promise_raise(&node->sim->oracle, about(h->instance, ABOUT_DECIDED, 0, 0), 0) != h->seq)
 		return;
 	const struct neobft *r = node_machine(node, 0);
 	if (r->moving || r->stranded)
 		return;
-	uint64_t key = about(h->instance, ABOUT_DECIDED, node->index, r->nonce);
+	uint64_t key = about(h->instance, ABOUT_DECIDED, node->index + 1U, r->nonce);
 	uint64_t reply = 2 * h->seq + ((h->view & BFT_REPLY_TENTATIVE) == 0);
 	uint64_t best =
 	    promise_raise(&node->sim->oracle, with_seq(key, r->figures.transfers), reply);

@@ -106,9 +106,10 @@ slow_leader_ns(const struct vr *r)
 	uint64_t write_ns = min_u64(leader->disk_ns, r->me.config.view_timeout_ns);
 	if (!is_last_resort(r) || vr_leads(r) || leader_gives_up(r))
 		return 0;
-	if (client_starves(r))
-		return leader->answered_ns + backoff_timeout_ns(&r->backoff, &r->me);
-	return max_u64(leader->fit_ns + LENIENCY_TIMEOUTS * write_ns, long_write_ns(r, leader));
+	uint64_t heard_ns = client_starves(r) ? leader->answered_ns : leader->fit_ns;
+	uint64_t until_ns =
+	    max_u64(heard_ns + LENIENCY_TIMEOUTS * write_ns, long_write_ns(r, leader));
+	return client_starves(r) ? max_u64(until_ns, alive_ns(r, heard_ns)) : until_ns;
 }
 
 /* The others may have left it behind, and each step of catching up waits for a write. */

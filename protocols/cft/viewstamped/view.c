@@ -251,7 +251,7 @@ view_has_starved(const struct vr *r)
 	uint64_t half_ns = backoff_timeout_ns(&r->backoff, &r->me) / 2;
 	return r->active && r->backoff.doublings == BACKOFF_DOUBLINGS_MAX &&
 	       r->requests.pool.count > 0 && r->me.now_ns - r->requests.head_ns > half_ns &&
-	       r->log.committed > r->started && r->me.now_ns - r->progress_ns < half_ns;
+	       r->log.committed > r->started && r->me.now_ns - r->progress_ns < half_ns / 4;
 }
 
 /* "When replica i receives startviewchange messages for its view-number from f other

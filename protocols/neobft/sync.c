@@ -257,8 +257,7 @@ neobft_sync_settle(struct neobft *r, struct outbox *out)
 	}
 	if (proven->seq > r->start.seq) {
 		backoff_ease(r);
-		/* While a laggard is left, a liar may have timed this checkpoint to serve nobody.
-		 */
+		/* Beside a laggard, a liar may have timed this checkpoint to serve nobody. */
 		if (r->laggard_doublings > 0 &&
 		    (r->backoff.doublings == 0 || neobft_laggards(r) == 0))
 			r->laggard_doublings = 0;

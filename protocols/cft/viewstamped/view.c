@@ -244,7 +244,7 @@ suspects_add(struct vr *r)
 		r->suspects = overdue;
 }
 
-/* Slots keep committing, but a request has waited for most of the longest timeout. */
+/* Slots keep committing, but a request has waited for over half the longest timeout. */
 static bool
 view_has_starved(const struct vr *r)
 {
